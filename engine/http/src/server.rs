@@ -80,7 +80,8 @@ impl Bound {
         Ok(Bound { listener: self.listener.try_clone()?, address: self.address })
     }
 
-    /// Serves until the result is dropped. Each entry of `cpus` gives one thread, and may pin it. There is at least one.
+    /// Serves until the result is dropped. Each entry of `cpus` gives one thread, and may pin it. Without any
+    /// there is one thread.
     ///
     /// # Errors
     /// A thread, or what it runs on, cannot be had.

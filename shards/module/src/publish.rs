@@ -434,8 +434,8 @@ impl<L: Leader> Writer<'_, L> {
         Ok(())
     }
 
-    /// Has an event published that changes nothing: no version has the number 0. The archive keeps a switch only once an
-    /// event follows it. And a deposed leader, which may not know of a newer module, publishes none (Z16).
+    /// Has an event published that changes nothing: no version has the number 0. The archive keeps a switch only once
+    /// an event follows it. And a deposed leader, which may not know of a newer module, publishes none (Z16).
     async fn confirm(&mut self, logic: LogicVersion) -> Result<(), Refusal> {
         let idle = removing(id(Sort::Seal, LogicVersion { version: 0, ..logic }), 1, 1).collect();
         match self.leader.ask(Request::Store(idle)).await {

@@ -54,7 +54,8 @@ pub(crate) fn events(
     aside::say(format_args!("{printed} events, through slot {} at {}", end.slot, Point::Time(end.time.0)));
     if left_out > 0 {
         aside::say(format_args!(
-            "{left_out} more came from sweeps or from ordered sources such as Kafka, which send them again after a restore. --ordered lists them"
+            "{left_out} more came from sweeps or from ordered sources such as Kafka, which send them again after a restore. \
+             --ordered lists them"
         ));
     }
     Ok(Exit::Success)
