@@ -430,6 +430,7 @@ impl Model {
 
     /// An event with a new key, of a module or of the catalog.
     fn submit_to_module(&mut self, event: &Event<'_>, by: Submitter, position: Position) -> Ended {
+        self.modules.note_event();
         let key = event.key().0;
         if self.is_expired(event, self.time()) {
             return ended(key, Status::Expired, 0, position, &[]);

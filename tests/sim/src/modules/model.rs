@@ -132,12 +132,16 @@ impl ModelModules {
         self.states.get(&(CATALOG.domain, id)).map(Vec::as_slice)
     }
 
-    /// Evaluates an event, and returns its response.
-    pub(crate) fn apply(&mut self, event: &Event<'_>, homes: &mut Homes<'_>) -> Result<Vec<u8>, Failed> {
-        let domain = event.domain();
+    /// The log has an event. Its outcome proves the slots before it, also if that is `expired`.
+    pub(crate) fn note_event(&mut self) {
         if let Some(last) = self.versions.values_mut().next_back() {
             last.is_followed = true;
         }
+    }
+
+    /// Evaluates an event, and returns its response.
+    pub(crate) fn apply(&mut self, event: &Event<'_>, homes: &mut Homes<'_>) -> Result<Vec<u8>, Failed> {
+        let domain = event.domain();
         self.evaluated += u64::from(domain == TALLY);
         let (response, changes) =
             if domain == TALLY { self.tally(event.payload())? } else { self.catalog(event.payload())? };
