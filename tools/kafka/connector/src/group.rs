@@ -58,6 +58,19 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<End, Failure> {
         survey: Survey::default(),
         topics: topics.map(|topic| (topic.clone(), Task::named(format!("{topic}/*")))).collect(),
     });
+    // This comes before any client of Kafka: a process that exits while their threads start may crash.
+    while bridge.check_inputs().is_err() {
+        match bridge.learn_inputs().map(|()| bridge.check_inputs()) {
+            Ok(Ok(())) => {}
+            Ok(Err(failure)) => return Ok(End::UnknownDomain(failure)),
+            Err(_) if stop.load(Ordering::Relaxed) => return Ok(End::Stopped),
+            Err(failure) => {
+                member.own.fail(&failure);
+                // Without a pause it would spin while the replicas are away.
+                thread::sleep(SECOND);
+            }
+        }
+    }
     let (surveyor, reporter, known) =
         (Arc::clone(&member), Arc::clone(&member), Topics::new(&bridge.brokers)?);
     thread::spawn(move || surveyor.survey(&known));
@@ -71,11 +84,7 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<End, Failure> {
         })
         .unzip();
     while !stop.load(Ordering::Relaxed) {
-        let learnt = bridge.check_inputs().or_else(|_| bridge.learn_inputs());
-        if let (Ok(()), Err(failure)) = (&learnt, bridge.check_inputs()) {
-            return Ok(End::UnknownDomain(failure));
-        }
-        let ended = learnt.and_then(|()| member.take_part(&readers, &stop));
+        let ended = member.take_part(&readers, &stop);
         std::mem::take(&mut *member.tasks()).values().for_each(|task| task.end());
         if let Err(failure) = ended {
             member.own.fail(&failure);
