@@ -7,6 +7,7 @@ mod depot;
 use std::collections::BTreeMap;
 
 use assize_domain::notation::Draw;
+use assize_domain::reach::ReachReason;
 use assize_domain::{Domain, DomainRegistry, EntityId, StreamTime};
 use assize_kit::{Books, Dice, Draft, Status};
 use assize_module::{Candidate, Runtime, STACK_BYTES};
@@ -19,8 +20,8 @@ fn books(domain: impl Domain) -> Books {
     Books::new(domains)
 }
 
-/// `sensible` may make a drawn event one that the rules take. Returns the events, each with its status.
-fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) -> Vec<(Value, Status)> {
+/// `sensible` may make a drawn event one that the rules take. Returns the events, each with its reason.
+fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) -> Vec<(Value, u16)> {
     let folder = std::env::var("ASSIZE_MODULES").expect("ASSIZE_MODULES");
     let candidate =
         Candidate::of(&std::fs::read(format!("{folder}/{}.wasm", L::NAME)).unwrap(), runtime).unwrap();
@@ -59,7 +60,7 @@ fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) -> Vec<(Value, 
         let [ending, of_module] = both.each_mut().map(|books| books.submit(&draft, now));
         let sent = notation.event_to_json(1, &draft.payload).unwrap_or_default();
         assert_eq!(ending, of_module, "{sent}");
-        ended.push((sent, ending.status));
+        ended.push((sent, ending.reason));
         assert_alike(domains, |it| it.notation().unwrap().tells_effect(&ending.response));
         if ending.status == Status::Applied && !ending.changes.is_empty() {
             *changing.entry(draft.payload[0]).or_insert(0) += 1;
@@ -127,8 +128,14 @@ fn z1_the_ledger_gives_the_same_bytes_as_a_module() {
 
 #[test]
 fn z1_all_other_features_give_the_same_bytes_as_a_module() {
-    let ended = compare::<depot::Depot>(Runtime::Interpreter, |_| {});
+    // The dice alone take no parcel that exists beyond the limit on steps.
+    let ended = compare::<depot::Depot>(Runtime::Interpreter, |event| {
+        if let Some(more) = event.pointer_mut("/churn/more").filter(|more| **more == 40) {
+            *more = json!(41);
+        }
+    });
     let at_limit = ended.iter().filter(|(event, _)| matches!(event["churn"]["more"].as_u64(), Some(40..44)));
-    let statuses: Vec<Status> = at_limit.map(|(_, status)| *status).collect();
-    assert!(statuses.contains(&Status::Applied) && statuses.contains(&Status::Fault), "{statuses:?}");
+    let reasons: Vec<u16> = at_limit.map(|(_, reason)| *reason).collect();
+    let is_of_limit = |reason: &u16| ReachReason::from_number(*reason).is_some();
+    assert!(reasons.contains(&0) && reasons.iter().any(is_of_limit), "{reasons:?}");
 }
