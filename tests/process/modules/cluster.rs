@@ -202,7 +202,8 @@ fn z9_while_every_event_loops_the_leader_stays_and_goes_back() {
     let mut client = cluster.client();
     let flood = std::thread::spawn(move || client.submit(&(0..4000).map(add).collect::<Vec<_>>()).unwrap());
     leader.wait_until_said("used up their fuel", 1);
-    assert_eq!(back(leader, 2).json()["version"], 3);
+    let answer = back(leader, 2).json();
+    assert_eq!(answer["version"], 3, "{answer}");
     let answers = flood.join().unwrap();
     assert!(!leader.said().contains("described/"), "a fault names a file of the engine");
     let count = |status| answers.iter().filter(|answer| answer.status == status).count();

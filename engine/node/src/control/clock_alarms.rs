@@ -88,12 +88,14 @@ impl ClockAlarms {
     pub(super) fn watch_clocks(
         &mut self,
         clocks: &Clocks,
+        agreement: Agreement,
         timeout_ns: u64,
         at: &Standing,
         out: &mut Outbox,
     ) -> bool {
         let Now { wall_ns, monotonic_ns: now } = at.now;
-        let Some(clocks) = clocks.apart(wall_ns, now) else {
+        let apart = if agreement == Agreement::Agreed { None } else { clocks.apart(wall_ns, now) };
+        let Some(clocks) = apart else {
             if let Some((_, Some(_told))) = self.apart.take() {
                 out.notify(Notice::ClocksTogether);
             }

@@ -16,6 +16,14 @@ pub(crate) struct Clocks {
     /// Only their clocks count.
     pub(super) voters: ReplicaSet,
     offsets: ByReplica<Option<Offset>>,
+    /// A heartbeat of this leader that each has not answered yet.
+    asked: ByReplica<Option<Asked>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Asked {
+    sequence: u64,
+    at_ns: u64,
 }
 
 /// A replica's wall clock minus this one's monotonic clock, as it was told. Both run on at nearly the same rate, so the
@@ -24,8 +32,10 @@ pub(crate) struct Clocks {
 /// It is too low by the time that the message was under way, so the highest of the last period or two is the nearest:
 /// 1. A leader gets no CPU for a second. What peers said meanwhile waits in its sockets.
 /// 2. It takes all that in at once. By the last message alone each peer's clock would be a second behind its own, and
-///    the
-///    leader would give up on a machine that is merely busy.
+///    the leader would give up on a machine that is merely busy.
+///
+/// Under slow rules every message is late, for many periods. So a leader lowers an offset only as far as the round trip
+/// of a heartbeat cannot explain.
 #[derive(Clone, Copy, Debug)]
 struct Offset {
     /// The highest of this period, since it began.
@@ -55,7 +65,26 @@ pub(crate) enum Agreement {
 impl Clocks {
     /// Of these voters, whose clocks may differ by `skew_ns`.
     pub(crate) fn new(own: ReplicaId, voters: ReplicaSet, skew_ns: u64) -> Clocks {
-        Clocks { own, skew_ns, voters, offsets: ByReplica::default() }
+        Clocks { own, skew_ns, voters, offsets: ByReplica::default(), asked: ByReplica::default() }
+    }
+
+    /// This replica leads, and sends a heartbeat.
+    pub(crate) fn handle_heartbeat(&mut self, to: ReplicaId, sequence: u64, monotonic_ns: u64) {
+        self.asked[to].get_or_insert(Asked { sequence, at_ns: monotonic_ns });
+    }
+
+    /// No heartbeat of this replica will be answered any more.
+    pub(crate) fn handle_not_leading(&mut self) {
+        self.asked = ByReplica::default();
+    }
+
+    /// A replica told its wall clock in the answer to a heartbeat.
+    pub(crate) fn handle_answer(&mut self, from: ReplicaId, sequence: u64, clock_ns: u64, monotonic_ns: u64) {
+        let asked = self.asked[from].take_if(|asked| asked.sequence <= sequence);
+        let latest = clock_ns.saturating_add(asked.map_or(0, |asked| monotonic_ns - asked.at_ns));
+        let expected =
+            self.offsets[from].map_or(0, |known| monotonic_ns.saturating_add_signed(known.nearest()));
+        self.handle_clock(from, expected.clamp(clock_ns, latest), monotonic_ns);
     }
 
     /// A replica told its wall clock.
@@ -64,7 +93,7 @@ impl Clocks {
         let offset = i64::try_from(offset).unwrap_or(i64::MAX);
         let first = Offset { current: offset, since_ns: monotonic_ns, previous: None };
         let known = self.offsets[from].get_or_insert(first);
-        if monotonic_ns - known.since_ns >= CLOCK_PERIOD_NS {
+        if monotonic_ns - known.since_ns >= CLOCK_PERIOD_NS && self.asked[from].is_none() {
             *known = Offset { previous: Some(known.current), ..first };
         }
         known.current = known.current.max(offset);
@@ -73,6 +102,7 @@ impl Clocks {
     /// It is not reached any more: what it told last says less and less.
     pub(crate) fn forget(&mut self, peer: ReplicaId) {
         self.offsets[peer] = None;
+        self.asked[peer] = None;
     }
 
     /// Whether a peer's clock is known, and within the bound of this replica's.
@@ -200,6 +230,32 @@ mod tests {
         }
         let now = 5_010 + 2 * CLOCK_PERIOD_NS;
         assert_eq!(clocks.agreement(now + 990, now), Agreement::Contradicted);
+    }
+
+    /// Three clocks agree. Then each heartbeat is stamped at once, and its answer is read three periods later.
+    fn after_slow_rounds(peers_set_back_ns: u64, own_set_on_ns: u64) -> Agreement {
+        let mut clocks = Clocks::new(ReplicaId(1), ReplicaSet::first(3), CLOCK_PERIOD_NS / 2);
+        let peers = [ReplicaId(0), ReplicaId(2)];
+        let mut now = 100 * CLOCK_PERIOD_NS;
+        peers.into_iter().for_each(|peer| clocks.handle_clock(peer, now, now));
+        for sequence in 1..=5 {
+            let stamp = now - peers_set_back_ns;
+            for peer in peers {
+                clocks.handle_heartbeat(peer, sequence, now);
+                clocks.handle_clock(peer, stamp, now + CLOCK_PERIOD_NS);
+                clocks.handle_answer(peer, sequence - 1, stamp, now + 2 * CLOCK_PERIOD_NS);
+                clocks.handle_answer(peer, sequence, stamp, now + 3 * CLOCK_PERIOD_NS);
+            }
+            now += 3 * CLOCK_PERIOD_NS;
+        }
+        clocks.agreement(now + own_set_on_ns, now)
+    }
+
+    #[test]
+    fn p13_slow_answers_neither_make_a_clock_wrong_nor_excuse_one() {
+        assert_eq!(after_slow_rounds(0, 0), Agreement::Agreed);
+        assert_eq!(after_slow_rounds(CLOCK_PERIOD_NS, 0), Agreement::Contradicted);
+        assert_eq!(after_slow_rounds(0, CLOCK_PERIOD_NS), Agreement::Contradicted);
     }
 
     #[test]

@@ -42,6 +42,7 @@ impl Control {
             Effect::Send { to, message } => {
                 if let DocketMessage::Heartbeat { ballot, sequence, .. } = message {
                     self.leadership.lease.handle_sent(ballot, sequence);
+                    self.clocks.handle_heartbeat(to, sequence, at.now.monotonic_ns);
                 }
                 self.say(to, message, at, out);
             }

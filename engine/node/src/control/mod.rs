@@ -307,7 +307,12 @@ impl Control {
         if !self.docket.takes_from(from) {
             return;
         }
-        self.clocks.handle_clock(from, clock_ns, monotonic_ns);
+        match message {
+            DocketMessage::HeartbeatAnswer { sequence, .. } => {
+                self.clocks.handle_answer(from, sequence, clock_ns, monotonic_ns);
+            }
+            _ => self.clocks.handle_clock(from, clock_ns, monotonic_ns),
+        }
         // Stream time that is ahead of the clocks runs on.
         let time_max = self.clocks.time_max(wall_ns.max(self.docket.tip_time().0));
         self.leadership.handle_message(from, &message, self.docket.promised(), monotonic_ns);
@@ -442,9 +447,12 @@ impl Control {
             docket.handle_stalled();
             any = true;
         }
+        if docket.role() != Role::Leader {
+            clocks.handle_not_leading();
+        }
         alarms.note_contradicted(contradicted, out);
         alarms.watch_leap(clocks, at, out);
-        any |= alarms.watch_clocks(clocks, leadership.election.timeout_ns(), at, out);
+        any |= alarms.watch_clocks(clocks, agreement, leadership.election.timeout_ns(), at, out);
         let ahead_ns =
             docket.tip_time().0.saturating_sub(wall_ns.saturating_add_signed(self.told.clock_ahead_ns));
         any | alarms.watch_stream_time(ahead_ns, clocks, at, out)
@@ -499,9 +507,8 @@ impl Control {
     /// As leader: forms the next slot, if it is time.
     fn form_slot(&mut self, takes_flag: bool, at: &Standing, out: &mut Outbox) -> bool {
         let Now { wall_ns, monotonic_ns } = at.now;
-        let agreement = self.clocks.agreement(wall_ns, monotonic_ns);
-        let agreed = agreement == Agreement::Agreed || canary::armed(Canary::OwnClock);
-        if self.docket.role() != Role::Leader || !agreed {
+        let is_agreed = || self.clocks.agreement(wall_ns, monotonic_ns) == Agreement::Agreed;
+        if self.docket.role() != Role::Leader || !(is_agreed() || canary::armed(Canary::OwnClock)) {
             return false;
         }
         let alone = self.coordinator.wants_slot() && takes_flag;
