@@ -9,6 +9,7 @@ use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Hash, ShardId, Slot, StreamTime};
 
 use crate::evaluated::Evaluated;
+use crate::prefetch::prefetch_spare;
 
 /// One stripe's outcomes, agreed by `copies` replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,9 +95,16 @@ impl Outcomes {
         // One with a short response is copied without a call.
         match <&[u8; OUTCOME_HEADER_BYTES + RESPONSE_INLINE_BYTES_MAX]>::try_from(encoded) {
             Ok(short) => self.bytes.extend_from_slice(short),
-            Err(_) => self.bytes.extend_from_slice(encoded),
+            Err(_) => self.push_of_any_length(encoded),
         }
+        prefetch_spare(&mut self.bytes, 1);
         self.count += 1;
+    }
+
+    /// If it were inlined, the compiler would make one call of both copies.
+    #[inline(never)]
+    fn push_of_any_length(&mut self, encoded: &[u8]) {
+        self.bytes.extend_from_slice(encoded);
     }
 }
 

@@ -130,6 +130,11 @@ impl Caller {
     /// # Errors
     /// It has not.
     pub fn check(&self, right: Right) -> Result<(), Denied> {
+        if self.has(right) { Ok(()) } else { Err(Denied { by: self.by, from: self.from, lacks: right }) }
+    }
+
+    #[inline(always)]
+    fn has(&self, right: Right) -> bool {
         let grants = |has: &Right| {
             *has == right
                 || matches!(
@@ -139,11 +144,7 @@ impl Caller {
                         | (Right::Operate, Right::Report)
                 )
         };
-        if self.may.iter().any(grants) {
-            Ok(())
-        } else {
-            Err(Denied { by: self.by, from: self.from, lacks: right })
-        }
+        self.may.iter().any(grants)
     }
 
     /// Whether it may submit events of a domain.
@@ -168,12 +169,7 @@ impl Caller {
 
     /// Whether it may submit all of these events. Admission refuses a request with bytes that are no event.
     pub(crate) fn check_events(&self, mut events: &[u8], domains: &DomainRegistry) -> Result<(), Denied> {
-        if self
-            .check(Right::SubmitAll)
-            .and(self.check(Right::Sources))
-            .and(self.check(Right::Operate))
-            .is_ok()
-        {
+        if self.has(Right::SubmitAll) && self.has(Right::Sources) && self.has(Right::Operate) {
             return Ok(());
         }
         let first_of_sweeps = LazyCell::new(|| SourceId::of(SWEEP_SOURCES));

@@ -14,6 +14,7 @@ use crate::logging::DomainGuard;
 pub(super) struct CatchUnwind(pub(super) Arc<Doing>);
 
 impl PanicGuard for CatchUnwind {
+    #[inline]
     fn run(&self, body: &mut dyn FnMut()) -> bool {
         let _entered = DomainGuard::enter();
         // What the body leaves half done is thrown away by the Arbiter: states are written back only when it completes.

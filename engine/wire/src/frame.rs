@@ -113,7 +113,7 @@ impl<'a> Frame<'a> {
             return Ok(Parsed::Needs(FRAME_HEADER_BYTES + payload_bytes));
         }
         let payload = &rest[..payload_bytes];
-        let expected = checksum(&bytes[..FRAME_HEADER_BYTES], payload);
+        let expected = checksum(&bytes[..FRAME_HEADER_BYTES + payload_bytes]);
         if header.checksum.get() != expected {
             return Err(FrameError::BadChecksum { named: header.checksum.get(), found: expected });
         }
@@ -160,7 +160,7 @@ impl FrameWriter {
         let padded = payload.next_multiple_of(16);
         assert!(padded <= FRAME_PAYLOAD_BYTES_MAX, "a frame of {payload} payload bytes");
         out.resize(out.len() + padded - payload, 0);
-        let mut header = FrameHeader {
+        let header = FrameHeader {
             magic: U32::new(MAGIC),
             version: U16::new(PROTOCOL_VERSION),
             kind: U16::new(self.kind as u16),
@@ -169,18 +169,28 @@ impl FrameWriter {
             request: U64::new(self.request),
             reserved: [0; 8],
         };
-        let sum = checksum(header.as_bytes(), &out[self.start + FRAME_HEADER_BYTES..]);
-        header.checksum = U32::new(sum);
         out[self.start..self.start + FRAME_HEADER_BYTES].copy_from_slice(header.as_bytes());
+        write_checksum(&mut out[self.start..]);
     }
 }
 
-/// crc32c over the header, its checksum field taken as zero, and the payload.
-fn checksum(header: &[u8], payload: &[u8]) -> u32 {
-    let sum = crc32c::crc32c(&header[..CHECKSUM_OFFSET]);
-    let sum = crc32c::crc32c_append(sum, &[0; 4]);
-    let sum = crc32c::crc32c_append(sum, &header[CHECKSUM_OFFSET + 4..]);
-    crc32c::crc32c_append(sum, payload)
+/// Completes a frame whose checksum is still zero. Those between replicas have theirs at the same place.
+pub(crate) fn write_checksum(frame: &mut [u8]) {
+    let sum = crc32c::crc32c(frame);
+    frame[CHECKSUM].copy_from_slice(&sum.to_le_bytes());
+}
+
+/// crc32c over the first bytes of a frame, with its checksum taken as zero.
+///
+/// A call costs more than the bytes of a short frame do. So one call takes a copy of those.
+pub(crate) fn checksum(frame: &[u8]) -> u32 {
+    let (front, rest) = frame.split_at(frame.len().min(SHORT_FRAME_BYTES));
+    let mut words = [0_u64; SHORT_FRAME_BYTES / 8];
+    let copy = &mut words.as_mut_bytes()[..front.len()];
+    copy.copy_from_slice(front);
+    copy[CHECKSUM].fill(0);
+    let sum = crc32c::crc32c(copy);
+    if rest.is_empty() { sum } else { crc32c::crc32c_append(sum, rest) }
 }
 
 /// Why a byte stream is not one of frames.
@@ -254,7 +264,8 @@ pub const PROTOCOL_VERSION: u16 = 1;
 pub const FRAME_HEADER_BYTES: usize = size_of::<FrameHeader>();
 
 const MAGIC: u32 = u32::from_le_bytes(*b"ASZ1");
-const CHECKSUM_OFFSET: usize = 12;
+const CHECKSUM: core::ops::Range<usize> = 12..16;
+const SHORT_FRAME_BYTES: usize = 192;
 
 const _: () = assert!(FRAME_HEADER_BYTES == 32);
 

@@ -12,6 +12,7 @@ use super::piece::{PieceAt, write_preamble};
 use super::rules::Rules;
 use super::stripe::ChosenStripe;
 use crate::Evaluated;
+use crate::prefetch::prefetch_spare;
 
 /// The bytes that the digest of a stripe covers, as far as they are known.
 #[derive(Default)]
@@ -31,6 +32,10 @@ impl Digested {
     /// Begins a stripe whose pieces will take about so many bytes.
     pub(super) fn begin(&mut self, stripe: &ChosenStripe, rules: &Rules, expected_bytes: usize) {
         self.bytes.clear();
+        if rules.keeps_pieces && expected_bytes >= LARGE_BYTES {
+            // Pieces that fill their buffer are kept without a copy.
+            self.bytes = Vec::new();
+        }
         self.bytes.reserve(expected_bytes);
         write_preamble(stripe, rules, &mut self.bytes);
         self.preamble = self.bytes.len();
@@ -54,6 +59,7 @@ impl Digested {
     #[inline(always)]
     pub(super) fn note_composed(&mut self, piece: PieceAt) {
         self.composed = piece.end();
+        prefetch_spare(&mut self.bytes, USUAL_PIECE_BYTES);
     }
 
     /// Hashes the whole blocks that are composed. Without `keeps` it drops them, and later pieces move.
@@ -91,3 +97,8 @@ impl Digested {
 
 /// Blake3 fills its vector registers only from many chunks that begin at such a boundary.
 const BLOCK_BYTES: usize = 128 << 10;
+
+const LARGE_BYTES: usize = 16 << 10;
+
+/// An outcome and two short states.
+const USUAL_PIECE_BYTES: usize = 192;

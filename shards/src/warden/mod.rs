@@ -267,7 +267,7 @@ impl Warden {
 
     /// What is known under `key`, with the hash of its body (W1, W2).
     #[must_use]
-    #[inline]
+    #[inline(always)]
     pub fn look(&mut self, hash: u64, key: EventKey, body: u64) -> Look {
         let found = self.find(hash, key);
         let number = match found {
@@ -489,15 +489,18 @@ impl Warden {
         Entry::from_words(self.ring[position as usize]).key()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn entry(&self, number: u64) -> Entry {
         match number >= self.first {
             true => Entry::from_words(self.ring[self.position(number) as usize]),
-            false => {
-                let recalled = self.held.iter().find_map(|held| held.entries.get(&number));
-                *recalled.unwrap_or_else(|| panic!("entry {number} is gone"))
-            }
+            false => self.recalled_entry(number),
         }
+    }
+
+    #[inline(never)]
+    fn recalled_entry(&self, number: u64) -> Entry {
+        let recalled = self.held.iter().find_map(|held| held.entries.get(&number));
+        *recalled.unwrap_or_else(|| panic!("entry {number} is gone"))
     }
 
     #[inline(always)]

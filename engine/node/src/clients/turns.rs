@@ -75,6 +75,11 @@ impl Turns {
         best.clamp(self.bounds.0, self.bounds.1).min(self.trusted)
     }
 
+    /// Each request asks this, and most need no look at the last seconds.
+    fn is_within_limit(&self, events: u32) -> bool {
+        events <= self.bounds.0.min(self.trusted) || events <= self.limit()
+    }
+
     /// The rate that clients had is halved so often.
     pub(crate) fn throttle(&mut self, halvings: u32, now: u64) {
         let full_rate = self
@@ -119,7 +124,7 @@ impl Turns {
         match self.given {
             Some((of, left)) if of == id => events.min(left),
             _ if self.ring.is_empty()
-                && inside.saturating_add(events) <= self.limit()
+                && self.is_within_limit(inside.saturating_add(events))
                 && events <= self.tokens() =>
             {
                 events

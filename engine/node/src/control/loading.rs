@@ -47,6 +47,7 @@ impl Loading {
     }
 
     /// The next slot that the cores may hear of. `chosen` gives one more, before which these versions are in force.
+    #[inline(always)]
     pub(super) fn poll_slot(
         &mut self,
         in_force: &LogicVersions,
@@ -70,6 +71,7 @@ impl Loading {
     }
 
     /// The replica has published through this slot.
+    #[inline]
     pub(super) fn step(&mut self, published: Slot, out: &mut Outbox) {
         if let Stage::Needed(versions) = self.stage
             && self.held.as_ref().is_none_or(|held| published.next() >= held.manifest.slot)

@@ -59,6 +59,7 @@ impl Publishing {
     }
 
     /// What the next slot under this ballot orders, if no other control event is open.
+    #[inline]
     pub(super) fn to_order(&self, ballot: Ballot, in_force: &LogicVersions) -> Option<Control> {
         let order = self
             .order
@@ -74,6 +75,7 @@ impl Publishing {
     }
 
     /// Ends an order that can come to nothing.
+    #[inline]
     pub(super) fn step(&mut self, ballot: Ballot, in_force: &LogicVersions, at: &Standing, out: &mut Outbox) {
         match self.order {
             Some(order) if order.ballot != ballot => self.end(Reply::NotLeading, at, out),

@@ -10,6 +10,7 @@ use zerocopy::little_endian::{U16, U32};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::message::tail_bytes_max;
+use crate::frame::{checksum, write_checksum};
 use crate::limits::{ALIGN_BYTES, PEER_HANDSHAKE_BYTES_MAX, PEER_PAYLOAD_BYTES_MAX, padded};
 use crate::{EngineVersion, Speaks};
 
@@ -189,7 +190,7 @@ impl<'a> PeerFrame<'a> {
         if rest.len() < whole {
             return Ok(PeerParsed::Needs(PEER_FRAME_HEADER_BYTES + whole));
         }
-        header.check(checksum(&bytes[..PEER_FRAME_HEADER_BYTES], &rest[..whole]))?;
+        header.check(checksum(&bytes[..PEER_FRAME_HEADER_BYTES + whole]))?;
         let (payload, tail) = (&rest[..payload], &rest[padded..padded + tail]);
         let frame = PeerFrame { version: header.version, kind: header.kind, payload, tail };
         Ok(PeerParsed::Whole { frame, bytes: PEER_FRAME_HEADER_BYTES + whole })
@@ -215,7 +216,7 @@ impl PeerFrameHead {
         if tail == 0 || rest.len() < padded {
             return None;
         }
-        let sum = checksum(&bytes[..PEER_FRAME_HEADER_BYTES], &rest[..padded]);
+        let sum = checksum(&bytes[..PEER_FRAME_HEADER_BYTES + padded]);
         Some(PeerFrameHead { header, payload: rest[..payload].to_vec(), sum })
     }
 
@@ -287,7 +288,7 @@ fn write_frame(
     let whole = padded(out.len() - body);
     assert!(whole <= kind.payload_bytes_max(), "a {kind:?} of {whole} payload bytes");
     out.resize(body + whole, 0);
-    let mut header = PeerHeader {
+    let header = PeerHeader {
         magic: U32::new(MAGIC),
         version: U16::new(version.0),
         kind: U16::new(kind as u16),
@@ -297,16 +298,8 @@ fn write_frame(
         tail_bytes: U32::new(tail.len() as u32),
         reserved: [0; 8],
     };
-    header.checksum = U32::new(checksum(header.as_bytes(), &out[body..]));
     out[start..body].copy_from_slice(header.as_bytes());
-}
-
-/// crc32c over the header, its checksum field taken as zero, and the payload.
-fn checksum(header: &[u8], payload: &[u8]) -> u32 {
-    let sum = crc32c::crc32c(&header[..CHECKSUM_OFFSET]);
-    let sum = crc32c::crc32c_append(sum, &[0; 4]);
-    let sum = crc32c::crc32c_append(sum, &header[CHECKSUM_OFFSET + 4..]);
-    crc32c::crc32c_append(sum, payload)
+    write_checksum(&mut out[start..]);
 }
 
 /// Why a byte stream is not one of frames between replicas.
@@ -474,6 +467,5 @@ const GREETING_VERSION: EngineVersion = EngineVersion(6);
 pub const PEER_FRAME_HEADER_BYTES: usize = size_of::<PeerHeader>();
 
 const MAGIC: u32 = u32::from_le_bytes(*b"ASZP");
-const CHECKSUM_OFFSET: usize = 12;
 
 const _: () = assert!(PEER_FRAME_HEADER_BYTES == 32);
