@@ -1,5 +1,5 @@
 //! Puts the commit into `assize --version`. In a debug build, without git, or outside a checkout, the commit is
-//! "unknown". Also lists the sources that `assize new --module` writes.
+//! "unknown". Also lists the sources that `assize new` writes.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,6 +13,8 @@ const WHOLE: [(&str, &str); 4] = [
     ("imports", "shards/typed/imports"),
 ];
 
+const SOURCES: [&str; 7] = [".rs", ".toml", ".ts", ".json", ".c", ".h", "/build"];
+
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
     name_commit();
@@ -23,12 +25,22 @@ fn main() -> io::Result<()> {
             list(&format!("{name}/{part}"), &format!("{folder}/{part}"), &mut entries)?;
         }
     }
-    entries.sort();
-    let out = PathBuf::from(env::var_os("OUT_DIR").expect("Cargo sets it"));
-    fs::write(out.join("library.rs"), format!("embedded! {{\n{}}}", entries.concat()))
+    write("library.rs", entries)?;
+    let mut entries = vec![format!("{0:?} = {0:?},\n", "LICENSE")];
+    for part in ["package.json", "src", "node", "interpreter", "templates"] {
+        println!("cargo::rerun-if-changed=../tools/typescript/{part}");
+        list(part, &format!("tools/typescript/{part}"), &mut entries)?;
+    }
+    write("typescript.rs", entries)
 }
 
-/// Adds an entry for `src/new/library.rs` for each source at or below `from`.
+fn write(name: &str, mut entries: Vec<String>) -> io::Result<()> {
+    entries.sort();
+    let out = PathBuf::from(env::var_os("OUT_DIR").expect("Cargo sets it"));
+    fs::write(out.join(name), format!("embedded! {{\n{}}}", entries.concat()))
+}
+
+/// Adds an entry for `src/new/` for each source at or below `from`.
 fn list(to: &str, from: &str, entries: &mut Vec<String>) -> io::Result<()> {
     let path = Path::new("..").join(from);
     if path.is_dir() {
@@ -36,7 +48,7 @@ fn list(to: &str, from: &str, entries: &mut Vec<String>) -> io::Result<()> {
             let name = entry?.file_name();
             list(&format!("{to}/{}", name.display()), &format!("{from}/{}", name.display()), entries)?;
         }
-    } else if path.is_file() && path.extension().is_some_and(|ending| ending == "rs" || ending == "toml") {
+    } else if path.is_file() && SOURCES.iter().any(|ending| from.ends_with(ending)) {
         entries.push(format!("{to:?} = {from:?},\n"));
     }
     Ok(())

@@ -10,6 +10,7 @@ from launcher.replicas import Replicas
 
 from .applications import drive, serving, start_driving
 from .loads import ballots
+from .peers import of_postgres
 from .round import Cases, Figures, Round
 
 LOADS = {"bank": "payments", "ledger": "transfers"}
@@ -75,3 +76,15 @@ def looping(run: Round, *, folder: str = "target/modules") -> Cases:
             began = time.monotonic()
             cluster.command("publish", "--back", "--domain", "bank", "--http", cluster.addresses("http"))
             yield runtime, {"back s": time.monotonic() - began, "elections": ballots(cluster) - before}
+
+
+def typescript(run: Round, *, folder: str = "target/modules", transfers: int = 300_000) -> Cases:
+    """The bank in TypeScript in full batches on one core, beside PostgreSQL with one call of a stored procedure for each transfer.
+
+    --folder has bank-typescript.wasm, which tests/typescript/run builds.
+    """
+    yield "bank: PostgreSQL", of_postgres(run, seconds=5, connections=64, batch=1)
+    with serving(run, "bank", 1) as cluster:
+        publish(cluster, Path(folder, "bank-typescript.wasm").resolve())
+        await_compiler(cluster, "bank")
+        yield "bank: TypeScript", drive(cluster, f"payments --terminals 32760 --size 10000 --count {transfers}")

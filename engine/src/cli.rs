@@ -7,7 +7,7 @@ use assize_wire::Slot;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 pub use crate::deploy::{ClusterCommand, InstallCommand};
-pub use crate::publish::PublishCommand;
+pub use crate::publish::{ClusterOptions, DevCommand, LogsCommand, PublishCommand};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -58,10 +58,20 @@ pub enum Command {
     Certificates(CertificatesCommand),
     /// Generate a bearer token for HTTP, and its line for the access list
     Token,
-    /// Write a crate with a domain of your own, to begin with
+    /// Write a project with a domain of your own, to begin with
     New(NewCommand),
     /// Build the module in this folder, and put its rules in force in a running cluster
     Publish(PublishCommand),
+    /// Serve the module in this folder on one replica, and publish it at each save
+    Dev(DevCommand),
+    /// Follow what the rules of a module print, and the causes of their faults
+    Logs(LogsCommand),
+    /// Run a module for the tests of a project in TypeScript
+    #[command(hide = true)]
+    Sandbox {
+        /// A .wasm file
+        module: PathBuf,
+    },
     /// Read events from Kafka and write outcomes to it: runs assize-kafka
     #[command(disable_help_flag = true)]
     Kafka {
@@ -97,7 +107,10 @@ pub struct NewCommand {
     /// Write a module for `assize publish`, in place of a program that holds the engine
     #[arg(long, conflicts_with = "source")]
     pub module: bool,
-    /// In a module's crate: replace the folder assize/ with the libraries of this program
+    /// Write a module in TypeScript
+    #[arg(long, conflicts_with = "source")]
+    pub typescript: bool,
+    /// In a module's folder: replace the folder assize/ with the libraries of this program
     #[arg(long, conflicts_with_all = ["name", "source", "template"])]
     pub refresh: bool,
     /// A clone of Assize, which the crate depends on [default: the one that this program was built from]

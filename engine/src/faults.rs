@@ -25,6 +25,11 @@ pub(crate) fn note(panic: &PanicHookInfo<'_>) {
     });
 }
 
+/// The cause of the fault that [`tell`] logs next.
+pub(crate) fn last() -> String {
+    LAST.with_borrow(|why| if why.is_empty() { WITHOUT_PANIC.into() } else { why.clone() })
+}
+
 /// Logs the last panic, unless this thread has logged too many lately.
 pub(crate) fn tell(slot: Slot, key: EventKey) {
     let (now, why): (Instant, String) = (Instant::now(), LAST.take());
@@ -34,10 +39,11 @@ pub(crate) fn tell(slot: Slot, key: EventKey) {
         return TOLD.set((until, lines, untold + 1));
     }
     TOLD.set((until, lines + 1, 0));
-    let why: &str = if why.is_empty() { "a state is too long, or a reason is out of range" } else { &why };
+    let why: &str = if why.is_empty() { WITHOUT_PANIC } else { &why };
     tracing::warn!(code = %"domain-fault", %slot, %key, untold, why, "a domain's logic failed, and the event changed nothing");
 }
 
+const WITHOUT_PANIC: &str = "a state is too long, or a reason is out of range";
 const PERIOD: Duration = Duration::from_secs(10);
 const LINES_MAX: u32 = 10;
 const TEXT_CHARS_MAX: usize = 500;

@@ -52,6 +52,7 @@ pub mod reactor;
 mod relaunch;
 mod rings;
 mod run;
+mod sandbox;
 mod scanner;
 mod serve;
 mod signals;

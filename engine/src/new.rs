@@ -1,6 +1,14 @@
 //! `assize new`: writes `engine/template/` as a crate of its own, under another name.
 
+/// Pairs of a path in a new project and a text, which a path in this tree gives.
+macro_rules! embedded {
+    ($($to:literal = $from:literal,)*) => {
+        &[$(($to, include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../", $from)))),*]
+    };
+}
+
 mod library;
+mod typescript;
 
 use std::fs;
 use std::io;
@@ -75,14 +83,18 @@ pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
             "'{name}' is no name; expected lower-case letters, digits, - and _, the first a letter"
         ));
     }
-    let of_template: &str = if command.template == Template::Ledger { TAKEN_BY_LEDGER } else { "" };
-    if TAKEN.split(' ').chain(of_template.split(' ')).any(|taken| taken == name.replace('_', "-")) {
-        return Err(format!("Rust or the example uses the name '{name}' already; choose another one"));
-    }
-    if command.module && (name == "modules" || !assize_domain::modules::is_name(name)) {
+    if (command.module || command.typescript) && (name == "modules" || !assize_domain::modules::is_name(name))
+    {
         return Err(format!(
             "no module can have the name '{name}'; choose another one, of at most 64 letters"
         ));
+    }
+    if command.typescript {
+        return typescript::new(name, command.template);
+    }
+    let of_template: &str = if command.template == Template::Ledger { TAKEN_BY_LEDGER } else { "" };
+    if TAKEN.split(' ').chain(of_template.split(' ')).any(|taken| taken == name.replace('_', "-")) {
+        return Err(format!("Rust or the example uses the name '{name}' already; choose another one"));
     }
     let source = if command.module { None } else { Some(clone_of_assize(command)?) };
     let mut paths = files(command).map(|file| file.path).chain(command.module.then_some(library::FOLDER));
@@ -101,8 +113,11 @@ pub(crate) fn new(command: &NewCommand) -> Result<String, String> {
 
 fn refresh() -> Result<String, String> {
     let top = Path::new(".");
+    if typescript::is_in(top) {
+        return typescript::refresh(top);
+    }
     if !library::is_in(top) {
-        return Err("run this in the top folder of a crate from `assize new NAME --module`".into());
+        return Err("run this in the top folder of a crate from `assize new NAME --module`, or of a project in TypeScript".into());
     }
     library::write(top).map_err(|error| format!("assize/ cannot be written: {}", error.kind()))?;
     Ok(format!("assize/ now has the libraries of {}\n", crate::cli::VERSION))

@@ -1,4 +1,4 @@
-//! The same source gives the same bytes compiled in and as a module (Z1).
+//! The same source gives the same bytes compiled in and as a module (Z1). So do the templates in TypeScript (Z17).
 //!
 //! `tests/authors/run` builds the modules, and names their folder in `ASSIZE_MODULES`.
 
@@ -21,10 +21,10 @@ fn books(domain: impl Domain) -> Books {
 }
 
 /// `sensible` may make a drawn event one that the rules take. Returns the events, each with its reason.
-fn compare<L: Logic>(runtime: Runtime, sensible: fn(&mut Value)) -> Vec<(Value, u16)> {
+fn compare<L: Logic>(module: &str, runtime: Runtime, sensible: fn(&mut Value)) -> Vec<(Value, u16)> {
     let folder = std::env::var("ASSIZE_MODULES").expect("ASSIZE_MODULES");
     let candidate =
-        Candidate::of(&std::fs::read(format!("{folder}/{}.wasm", L::NAME)).unwrap(), runtime).unwrap();
+        Candidate::of(&std::fs::read(format!("{folder}/{module}.wasm")).unwrap(), runtime).unwrap();
     let compiled = || Typed::<L>::of_version(1).unwrap();
     let domains: [&dyn Domain; 2] = [&compiled(), &candidate.domain(1)];
     assert_alike(domains, |it| (it.description(), it.notation().unwrap().schema().unwrap().to_json(it)));
@@ -97,39 +97,50 @@ fn assert_alike<T: PartialEq + std::fmt::Debug>(
 #[test]
 fn z1_the_bank_gives_the_same_bytes_as_a_module() {
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-    thread.spawn(|| compare::<bank::Bank>(Runtime::Compiler, |_| {})).unwrap().join().unwrap();
+    thread.spawn(|| compare::<bank::Bank>("bank", Runtime::Compiler, |_| {})).unwrap().join().unwrap();
+}
+
+/// Two accounts in one set of books with one currency, and few of the options.
+fn plain(event: &mut Value) {
+    for (name, value) in event.as_object_mut().into_iter().flatten() {
+        *value = match (name.as_str(), value.take()) {
+            ("currency", _) => json!("EUR"),
+            ("debit", _) => json!("a"),
+            ("credit", _) => json!("b"),
+            ("account", Value::String(id)) => {
+                json!(if id.ends_with(['1', '3', '5', '7']) { "a" } else { "b" })
+            }
+            ("transfer", Value::String(id)) => json!(id.rsplit(':').next()),
+            ("limit", _) => json!("none"),
+            ("at" | "balancing", _) => Value::Null,
+            ("through", _) => json!("2020-01-01T00:00:00Z"),
+            ("if_empty", _) => json!(true),
+            (_, other) => other,
+        };
+        plain(value);
+    }
+    event.as_array_mut().into_iter().flatten().for_each(plain);
 }
 
 #[test]
 fn z1_the_ledger_gives_the_same_bytes_as_a_module() {
-    /// Two accounts in one set of books with one currency, and few of the options.
-    fn plain(event: &mut Value) {
-        for (name, value) in event.as_object_mut().into_iter().flatten() {
-            *value = match (name.as_str(), value.take()) {
-                ("currency", _) => json!("EUR"),
-                ("debit", _) => json!("a"),
-                ("credit", _) => json!("b"),
-                ("account", Value::String(id)) => {
-                    json!(if id.ends_with(['1', '3', '5', '7']) { "a" } else { "b" })
-                }
-                ("transfer", Value::String(id)) => json!(id.rsplit(':').next()),
-                ("limit", _) => json!("none"),
-                ("at" | "balancing", _) => Value::Null,
-                ("through", _) => json!("2020-01-01T00:00:00Z"),
-                ("if_empty", _) => json!(true),
-                (_, other) => other,
-            };
-            plain(value);
-        }
-        event.as_array_mut().into_iter().flatten().for_each(plain);
-    }
-    compare::<ledger::Ledger>(Runtime::Interpreter, plain);
+    compare::<ledger::Ledger>("ledger", Runtime::Interpreter, plain);
+}
+
+#[test]
+fn z17_the_bank_gives_the_same_bytes_in_typescript() {
+    compare::<bank::Bank>("bank-typescript", Runtime::Interpreter, |_| {});
+}
+
+#[test]
+fn z17_the_ledger_gives_the_same_bytes_in_typescript() {
+    compare::<ledger::Ledger>("ledger-typescript", Runtime::Interpreter, plain);
 }
 
 #[test]
 fn z1_all_other_features_give_the_same_bytes_as_a_module() {
     // The dice alone take no parcel that exists beyond the limit on steps.
-    let ended = compare::<depot::Depot>(Runtime::Interpreter, |event| {
+    let ended = compare::<depot::Depot>("depot", Runtime::Interpreter, |event| {
         if let Some(more) = event.pointer_mut("/churn/more").filter(|more| **more == 40) {
             *more = json!(41);
         }

@@ -43,7 +43,11 @@ fn the_page_has_the_files_of_the_template() {
     }
     for step in steps(&(page + &guide + &read_page("README.md"))) {
         if let Step::Excerpt { path, text } = step {
-            assert!(in_folder[&path].contains(&text), "the page shows other text than {path} has");
+            let file = in_folder.get(&path).cloned().unwrap_or_else(|| {
+                // The README shows a rule without the indent of its list.
+                read_page(&format!("tools/typescript/templates/bank/{path}")).replace("\n        ", "\n")
+            });
+            assert!(file.contains(&text), "the page shows other text than {path} has");
         }
     }
 }

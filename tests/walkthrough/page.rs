@@ -32,7 +32,7 @@ pub(crate) fn steps(page: &str) -> Vec<Step> {
             steps.push(Step::Interrupt { output: None });
         }
         match language {
-            "rust" | "toml" => steps.push(Step::Excerpt { path: named(&prose), text }),
+            "rust" | "toml" | "ts" => steps.push(Step::Excerpt { path: named(&prose), text }),
             "diff" => steps.push(Step::Edit { hunks: text.split("@@\n").map(hunk).collect() }),
             "sh" if prose.contains("terminal of its own") => steps.push(Step::Demo { script: text }),
             "sh" => steps.push(Step::Run { script: text, output: None }),
@@ -42,7 +42,7 @@ pub(crate) fn steps(page: &str) -> Vec<Step> {
                 Some(Step::Interrupt { output }) => *output = Some(text),
                 _ => {}
             },
-            other => panic!("a block of '{other}': expected rust, toml, diff, sh or text"),
+            other => panic!("a block of '{other}': expected rust, toml, ts, diff, sh or text"),
         }
         prose.clear();
     }

@@ -50,6 +50,7 @@ impl Kind {
             | "/metrics"
             | "/v1/openapi.json"
             | "/v1/domains/{domain}"
+            | "/v1/domains/{domain}/logs"
             | "/"
             | "/assets/{name}" => Kind::Reports,
             "/v1/cluster" => Kind::Cluster,

@@ -26,6 +26,7 @@
 //! | `bulletin.rs` | where the others are, and what went wrong |
 //! | `process.rs` | what the system says of the process, for `GET /metrics` |
 //! | `domains.rs` | `GET /v1/domains/{domain}`: a domain's JSON Schema and description |
+//! | `logs.rs` | `/v1/domains/{domain}/logs`: what rules have printed |
 //! | `publish.rs` | `/v1/domains/{domain}/module` and `/back`: an author changes a domain's rules |
 //! | `lagging.rs` | 503 in the place of 400, while this replica may lack a module |
 //! | `openapi.rs` | `GET /v1/openapi.json`: all of this, for programs, in `openapi.json` |
@@ -71,6 +72,7 @@ mod leadership;
 mod limits;
 mod listing;
 mod local;
+mod logs;
 mod members;
 mod needs;
 mod negotiation;

@@ -27,6 +27,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/domains/{domain}", "GET", Needs::Tls),
     ("/v1/domains/{domain}/module", "PUT", Needs::Identity),
     ("/v1/domains/{domain}/back", "POST", Needs::Identity),
+    ("/v1/domains/{domain}/logs", "GET", Needs::Right(Right::Read)),
     ("/v1/whoami", "GET", Needs::Identity),
     ("/v1/status", "GET", Needs::Right(Right::Watch)),
     ("/v1/cluster", "GET", Needs::Right(Right::Watch)),

@@ -38,6 +38,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/domains/{domain}", get(crate::domains::describe))
         .route("/v1/domains/{domain}/module", axum::routing::put(crate::publish::module))
         .route("/v1/domains/{domain}/back", post(crate::publish::back))
+        .route("/v1/domains/{domain}/logs", get(crate::logs::logs))
         .route("/v1/whoami", get(whoami))
         .route("/v1/status", get(status))
         .route("/v1/cluster", get(cluster::cluster))

@@ -31,6 +31,8 @@ pub struct Board {
     stages: Box<[[StageCells; STAGES.len()]]>,
     /// No core writes these, so they may have a lock.
     sweeps: Mutex<Vec<SweepReadings>>,
+    /// What the rules of modules have printed.
+    pub printed: crate::Printed,
 }
 
 /// What a domain is called.
@@ -107,6 +109,7 @@ impl Board {
             domains: (0..shards).map(|_| Box::default()).collect(),
             stages: (0..cores).map(|_| Default::default()).collect(),
             sweeps: Mutex::default(),
+            printed: crate::Printed::default(),
         }
     }
 

@@ -6,6 +6,7 @@
 //! | `numbers.rs` | the numbers themselves |
 //! | `stages.rs` | how long events took from stage to stage, in buckets |
 //! | `state.rs` | what a replica is doing, in a word |
+//! | `printed.rs` | what the rules of modules have printed |
 //! | `process.rs` | what the system says of the process |
 //! | `metrics.rs` | every metric: its name, what it is, and from where it has its samples |
 //! | `exposition.rs` | all of it as the text that Prometheus reads |
@@ -20,6 +21,7 @@ mod exposition;
 mod extra;
 mod metrics;
 mod numbers;
+mod printed;
 mod process;
 mod stages;
 mod state;
@@ -29,6 +31,7 @@ pub use exposition::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, exposition, pla
 pub use extra::{Extra, with_extras};
 pub use metrics::{Kind, METRICS, Metric, Scrape};
 pub use numbers::{ControlNumbers, CoreNumbers, DomainNumbers, LogNumbers, ShardNumbers};
+pub use printed::{Printed, PrintedLine, PrintedPage};
 pub use process::ProcessNumbers;
 pub use stages::{BUCKETS, COARSE, STAGES, StageReadings, bucket_bound_ns};
 pub use state::State;

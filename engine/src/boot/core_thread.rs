@@ -111,7 +111,7 @@ impl CoreThread {
                 .iter()
                 .filter(|domain| plan.config.time.hold_timers.iter().any(|name| name == domain.name()));
             let held: Vec<_> = held.map(|domain| domain.id()).collect();
-            let mut core = match plan.build(doing) {
+            let mut core = match plan.build(CatchUnwind { doing, board: Arc::clone(&board) }) {
                 Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };
@@ -195,7 +195,7 @@ impl CorePlan {
         doing
     }
 
-    fn build(self, doing: Arc<Doing>) -> Result<Core, ReadError> {
+    fn build(self, guard: CatchUnwind) -> Result<Core, ReadError> {
         let CorePlan { id, owned, config, agreed, layout, domains, greeting, federation, rehearsal, .. } =
             self;
         let Logic { in_force: logic, wanted } = self.logic;
@@ -203,7 +203,7 @@ impl CorePlan {
         let identity = log_identity(&self.superblock);
         let quarantine = self.superblock.quarantine;
         let routing = agreed.routing();
-        let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(CatchUnwind(doing));
+        let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(guard);
         let (detail, times) = (config.detail(), config.federation.election_times());
         let budget =
             config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());

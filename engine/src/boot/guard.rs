@@ -3,7 +3,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use assize_shards::{DomainCall, PanicGuard};
+use assize_metrics::{Board, PrintedLine};
+use assize_shards::{DomainCall, PanicGuard, Purpose};
+use assize_wire::outcome::Status;
 use assize_wire::{EventKey, ShardId, Slot};
 
 use crate::doing::Doing;
@@ -11,7 +13,10 @@ use crate::logging::DomainGuard;
 
 /// Catches the panics of domains on one core. The engine's own panics are not caught anywhere: they end the process.
 #[derive(Debug)]
-pub(super) struct CatchUnwind(pub(super) Arc<Doing>);
+pub(super) struct CatchUnwind {
+    pub(super) doing: Arc<Doing>,
+    pub(super) board: Arc<Board>,
+}
 
 impl PanicGuard for CatchUnwind {
     #[inline]
@@ -22,17 +27,38 @@ impl PanicGuard for CatchUnwind {
     }
 
     fn call(&self, call: &DomainCall, body: &mut dyn FnMut()) -> bool {
-        self.0.begin(call);
+        self.doing.begin(call);
         let completed = self.run(body);
-        self.0.end();
+        self.doing.end();
         completed
     }
 
     fn note_evaluated(&self, shard: ShardId, slot: Slot) {
-        self.0.note_evaluated(shard, slot);
+        self.doing.note_evaluated(shard, slot);
     }
 
     fn tell_fault(&self, slot: Slot, key: EventKey) {
         crate::faults::tell(slot, key);
+    }
+
+    fn forget_lines(&self) {
+        drop(assize_module::take_lines());
+    }
+
+    fn tell_lines(&self, call: &DomainCall, status: Status) {
+        let printed = assize_module::take_lines();
+        let fault = (status == Status::Fault).then(crate::faults::last);
+        if printed.is_empty() && fault.is_none() {
+            return;
+        }
+        let line = |text: String, is_fault: bool| PrintedLine {
+            domain: call.variant.domain.0,
+            slot: call.slot.0,
+            key: (call.purpose == Purpose::Event).then_some(call.key.0),
+            is_fault,
+            text,
+        };
+        let lines = printed.into_iter().map(|text| line(text, false));
+        self.board.printed.add(lines.chain(fault.map(|why| line(why, true))));
     }
 }

@@ -49,7 +49,14 @@ impl Modules {
             bytes: replica.agreed.event_payload_bytes_max as usize,
             entities: replica.agreed.event_entities_max as usize,
         };
-        let publishing = Publishing { line: Arc::clone(&line), runtime, domains, limits, sweeps };
+        let publishing = Publishing {
+            line: Arc::clone(&line),
+            runtime,
+            domains,
+            limits,
+            sweeps,
+            board: Arc::clone(&replica.board),
+        };
         Modules {
             line,
             loader: LazyThread::new("loader", unbounded(), move |jobs| loading.run(&jobs)),

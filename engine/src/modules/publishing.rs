@@ -8,6 +8,7 @@ use assize_domain::DomainRegistry;
 use assize_domain::modules::{Reply, Request};
 use assize_gate::LiveDomains;
 use assize_http::{NotPublished, PublishOrder, PublishWish};
+use assize_metrics::Board;
 use assize_module::{
     Candidate, EventLimits, Leader, Refusal, Replica, Runtime, Stage, Sweeping, Wish, at_once, publish,
 };
@@ -23,6 +24,7 @@ pub(super) struct Publishing {
     pub(super) domains: LiveDomains,
     pub(super) limits: EventLimits,
     pub(super) sweeps: Sweeps,
+    pub(super) board: Arc<Board>,
 }
 
 impl Publishing {
@@ -97,7 +99,11 @@ impl Leader for OnePublish<'_> {
     }
 
     fn let_load(&mut self) {
-        std::thread::sleep(LOADED_WITHIN.min(2 * self.checked_in));
+        let control = self.publishing.board.read().control;
+        // This replica has loaded it in the check. Peers do not say when they have, so only a pause can serve them.
+        if control.connected | control.connected_64 | control.connected_128 | control.connected_192 != 0 {
+            std::thread::sleep(LOADED_WITHIN.min(2 * self.checked_in));
+        }
     }
 }
 

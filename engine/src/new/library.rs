@@ -7,13 +7,6 @@ use std::{fs, io};
 
 use toml::{Table, Value, toml};
 
-/// Pairs of a path in that folder and a text, which a path in this tree gives.
-macro_rules! embedded {
-    ($($to:literal = $from:literal,)*) => {
-        &[$(($to, include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../", $from)))),*]
-    };
-}
-
 pub(super) const FOLDER: &str = "assize";
 
 /// Only a folder with this file is replaced.

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use ureq::Body;
 use ureq::http::Response;
 
-use super::command::PublishCommand;
+use super::command::ClusterOptions;
 use crate::config::FormatArgs;
 
 pub(super) struct Cluster {
@@ -35,17 +35,17 @@ pub(super) enum Trouble {
 
 impl Cluster {
     /// Checks the options, and asks nobody yet.
-    pub(super) fn of(command: &PublishCommand) -> Result<Cluster, String> {
-        let web = Web::new(command.timeout, command.identity.as_deref())?;
+    pub(super) fn of(options: &ClusterOptions) -> Result<Cluster, String> {
+        let web = Web::new(options.timeout, options.identity.as_deref())?;
         let has_tls = web.identity().is_some();
-        let addresses = command
+        let addresses = options
             .http
             .iter()
             .map(|text| address_of(text, has_tls).map_err(|why| format!("--http {text}: {why}")))
             .collect::<Result<_, _>>()?;
         Ok(Cluster {
             web: Arc::new(web),
-            within: command.timeout,
+            within: options.timeout,
             addresses,
             id: None,
             loopback: BTreeMap::new(),

@@ -1,4 +1,4 @@
-//! The command line of `assize publish`.
+//! The command lines of `assize publish`, `logs` and `dev`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,10 +9,62 @@ use clap::Args;
 /// `assize publish`.
 #[derive(Clone, Debug, PartialEq, Args)]
 pub struct PublishCommand {
-    /// A .wasm file [default: builds the crate in this folder]
+    /// A .wasm file [default: builds the rules in this folder]
     #[arg(conflicts_with_all = ["back", "domain", "from"])]
     pub file: Option<PathBuf>,
 
+    /// The cluster.
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+
+    /// Put the previous rules in force again, as a new version. It builds nothing
+    #[arg(long)]
+    pub back: bool,
+
+    /// The domain that goes back [default: that of the rules in this folder]
+    #[arg(long, value_name = "NAME", requires = "back", value_parser = name)]
+    pub domain: Option<String>,
+
+    /// Go back only while this version is in force, so that a second run cannot go back twice
+    #[arg(long, value_name = "VERSION", requires = "back")]
+    pub from: Option<u16>,
+
+    /// Build and check the module, write it to this file, and publish nothing
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["file", "http", "back", "domain", "from"])]
+    pub output: Option<PathBuf>,
+}
+
+/// `assize logs`.
+#[derive(Clone, Debug, PartialEq, Args)]
+pub struct LogsCommand {
+    /// The domain [default: that of the rules in this folder]
+    #[arg(value_parser = name)]
+    pub domain: Option<String>,
+
+    /// The cluster.
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+
+    /// Print the lines that the leader keeps, and wait for no more
+    #[arg(long)]
+    pub no_follow: bool,
+}
+
+/// `assize dev`.
+#[derive(Clone, Debug, PartialEq, Args)]
+pub struct DevCommand {
+    /// The port for HTTP and the dashboard, on 127.0.0.1
+    #[arg(long, value_name = "PORT", default_value_t = 7600, value_parser = clap::value_parser!(u16).range(1..))]
+    pub http: u16,
+
+    /// Delete the entities and the versions of earlier runs in this folder
+    #[arg(long)]
+    pub reset: bool,
+}
+
+/// How a command reaches a cluster.
+#[derive(Clone, Debug, PartialEq, Args)]
+pub struct ClusterOptions {
     /// HTTP addresses of one or more replicas; it finds the leader from any of them
     #[arg(long, value_name = "HOST:PORT,...", default_value = "localhost:7600", value_delimiter = ',')]
     pub http: Vec<String>,
@@ -24,22 +76,6 @@ pub struct PublishCommand {
     /// Speak TLS with this key, certificate and authority; a token is in $ASSIZE_TOKEN [default: $ASSIZE_IDENTITY]
     #[arg(long, value_name = "FILE")]
     pub identity: Option<String>,
-
-    /// Put the previous rules in force again, as a new version. It builds nothing
-    #[arg(long)]
-    pub back: bool,
-
-    /// The domain that goes back [default: that of the crate in this folder]
-    #[arg(long, value_name = "NAME", requires = "back", value_parser = name)]
-    pub domain: Option<String>,
-
-    /// Go back only while this version is in force, so that a second run cannot go back twice
-    #[arg(long, value_name = "VERSION", requires = "back")]
-    pub from: Option<u16>,
-
-    /// Build and check the module, write it to this file, and publish nothing
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["file", "http", "back", "domain", "from"])]
-    pub output: Option<PathBuf>,
 }
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {

@@ -1,9 +1,14 @@
 //! `assize publish`: builds a module, and repeats its request at the leader until the rules are in force.
+//! `assize dev` and `assize logs` use the same parts.
 
 mod cluster;
 mod command;
+mod dev;
+mod logs;
 mod order;
+mod rust;
 mod source;
+mod typescript;
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -15,7 +20,9 @@ use assize_tools::aside;
 
 use crate::exit::Exit;
 use cluster::Cluster;
-pub use command::PublishCommand;
+pub use command::{ClusterOptions, DevCommand, LogsCommand, PublishCommand};
+pub(crate) use dev::dev;
+pub(crate) use logs::logs;
 use order::{Order, Wish};
 use source::Source;
 
@@ -48,7 +55,7 @@ pub(crate) fn publish(command: &PublishCommand) -> Result<String, Failure> {
             file.len()
         ));
     }
-    let mut cluster = Cluster::of(command).map_err(Failure::usage)?;
+    let mut cluster = Cluster::of(&command.cluster).map_err(Failure::usage)?;
     let order = order_of(command)?;
     cluster.meet()?;
     let PublishAnswer { domain, version, slot, .. } = order.carry_out(&mut cluster)?;

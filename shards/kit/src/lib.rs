@@ -64,6 +64,8 @@ pub use books::{Books, Change, Ending};
 pub use dice::Dice;
 pub use draft::Draft;
 pub use failure::{Failure, Kind};
+#[doc(hidden)]
+pub use guard::quietly;
 pub use kit::Kit;
 pub use lock::{check, check_lock, check_lock_with, check_with};
 pub use report::Report;

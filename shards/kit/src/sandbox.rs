@@ -37,7 +37,15 @@ impl<L: Logic> Sandbox<L> {
     /// When the engine would refuse the domain.
     #[must_use]
     pub fn new() -> Sandbox<L> {
-        let domains = domains::<L>();
+        Sandbox::of(domains::<L>())
+    }
+}
+
+impl<L> Sandbox<L> {
+    /// The same for the only domain of this registry. `assize sandbox` has no type for a module.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(domains: DomainRegistry) -> Sandbox<L> {
         let logic = domains.newest().iter().next().expect("a domain has a version");
         Sandbox {
             domains,
@@ -56,7 +64,7 @@ impl<L: Logic> Sandbox<L> {
     /// When the domain lacks it, or the event of a sweep is not applied.
     pub fn switch_to(&mut self, version: u16) {
         let is_known = self.domains.get(LogicVersion { version, ..self.logic }).is_some();
-        assert!(is_known, "{} has no version {version}", L::NAME);
+        assert!(is_known, "{} has no version {version}", self.domain().name());
         for passed in self.logic.version + 1..=version {
             self.logic.version = passed;
             self.sweep();

@@ -55,6 +55,17 @@ impl Candidate {
         &self.description.name
     }
 
+    /// The same while each kind runs its sweep with the highest number, for a test of those.
+    ///
+    /// # Errors
+    /// What is wrong with them.
+    pub fn sweeping(mut self) -> Result<Candidate, String> {
+        for kind in &mut self.description.kinds {
+            kind.sweeping = kind.sweeps.iter().copied().max();
+        }
+        types_of(&self.description).map(|_| self)
+    }
+
     /// It as the first version of its domain, outside any cluster. This waits for the compiler.
     #[must_use]
     pub fn domain(&self, version: u16) -> impl Domain + use<> {

@@ -27,4 +27,4 @@ pub use loader::{LoadError, Loader, load_offline};
 pub use publish::{EventLimits, Leader, Published, Refusal, Stage, Sweeping, Wish, publish};
 pub use replica::{Replica, at_once};
 pub use rewrite::MODULE_BYTES_MAX;
-pub use runtime::{COMPILER_THREAD, HAS_COMPILER, Runtime, STACK_BYTES, fuel_spent};
+pub use runtime::{COMPILER_THREAD, HAS_COMPILER, Runtime, STACK_BYTES, fuel_spent, take_lines};

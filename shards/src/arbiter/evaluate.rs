@@ -130,15 +130,23 @@ impl<'a> Evaluator<'a> {
         response.clear();
         let Task { event, time, .. } = task;
         let mut verdict = Verdict::Rejected(0);
-        let has_returned = self.rules.guard.call(&logic.call_for(task), &mut || {
+        let call = logic.call_for(task);
+        if logic.is_module {
+            self.rules.guard.forget_lines();
+        }
+        let has_returned = self.rules.guard.call(&call, &mut || {
             verdict = domain.evaluate(event, time, &mut States::within(cells, state_bytes_max), response);
         });
-        match verdict {
+        let (status, reason) = match verdict {
             Verdict::Applied if has_returned => judge_changes(cells, state_bytes_max, barred),
             Verdict::Rejected(reason @ 1..ENGINE_REASONS) if has_returned => (Status::Rejected, reason),
             // A panic, or a reason that is not a domain's: its logic has failed (D4).
             _ => (Status::Fault, 0),
+        };
+        if logic.is_module {
+            self.rules.guard.tell_lines(&call, status);
         }
+        (status, reason)
     }
 
     #[inline(always)]

@@ -107,6 +107,9 @@ impl Reacher {
             response_bytes_max: reach.response_room(task.event.payload(), *engine),
         };
         let named = ground.logic.call_for(*task);
+        if ground.logic.is_module {
+            ground.rules.guard.forget_lines();
+        }
         let guard = |body: &mut dyn FnMut()| ground.rules.guard.call(&named, body);
         let ended = match dictated {
             None => self.draft.run(&call, guard),
@@ -125,6 +128,9 @@ impl Reacher {
     ) -> PieceAt {
         let HeldEvent { task, ground, .. } = event;
         let (status, reason) = ended;
+        if ground.logic.is_module && ground.is_lowest_home() {
+            ground.rules.guard.tell_lines(&ground.logic.call_for(*task), status);
+        }
         if status == Status::Fault && ground.is_lowest_home() {
             ground.rules.guard.tell_fault(task.slot, task.key);
         }

@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use assize_domain::reach::Reach;
 use assize_domain::{Domain, DomainRegistry, Homes};
 use assize_wire::annex::Detail;
+use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::{DomainId, EventKey, LogicVersion, LogicVersions, ShardId, Slot};
 
@@ -32,6 +33,12 @@ pub trait PanicGuard: Send + Sync {
 
     /// The event that was last given to a domain ends as `fault`. Not every panic does: it may be that of a try (A4).
     fn tell_fault(&self, _slot: Slot, _key: EventKey) {}
+
+    /// A module is about to run an event or a query. What earlier runs have printed does not count (Z19).
+    fn forget_lines(&self) {}
+
+    /// That run counts, and ends with this status.
+    fn tell_lines(&self, _call: &DomainCall, _status: Status) {}
 }
 
 /// What a domain is asked to do.
@@ -130,6 +137,7 @@ impl Rules {
             state_bytes_max: found.state_bytes_max(),
             homes: self.domains.homes(version),
             reach: found.reach(),
+            is_module: found.module().is_some(),
         })
     }
 }
@@ -145,6 +153,7 @@ pub(super) struct Logic<'a> {
     pub(super) homes: Homes<'a>,
     /// What evaluates its events if it reaches.
     pub(super) reach: Option<&'a dyn Reach>,
+    pub(super) is_module: bool,
 }
 
 impl Logic<'_> {

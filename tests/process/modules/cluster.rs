@@ -212,6 +212,35 @@ fn z9_while_every_event_loops_the_leader_stays_and_goes_back() {
     running.settle();
 }
 
+#[test]
+fn z19_only_the_run_that_counts_prints_its_lines() {
+    const COUNTERS: u64 = 12_000;
+    let site = crate::memory::small_site(Settings::small());
+    let engine = site.start();
+    let mut tally = Tally::times(1).indexed();
+    tally.items = r#"(import "assize" "log" (func $log (param i32 i32 i32 i32) (result i32)))
+        (data (i32.const 60000) "here\n\1b[2J")"#
+        .into();
+    // While the counter comes from the disk, a run sees none and prints an empty line.
+    tally.custom = "(drop (call $log (i32.const 60000)
+        (i32.add (call $get (i32.const 1) (i32.const 1025) (i32.const 61000) (i32.const 0)) (i32.const 1))
+        (i32.const 0) (i32.const 0))) i64.const 0"
+        .into();
+    publish(&engine, &tally);
+    engine.client().submit(&(0..COUNTERS).map(add).collect::<Vec<_>>()).unwrap();
+    let mut expected = String::new();
+    for counter in (0..COUNTERS).step_by(400) {
+        let answer = submit(&engine, "custom", counter, 1);
+        expected += &format!("slot {}  {}  here  [2J\n", answer["slot"], answer["key"].as_str().unwrap());
+    }
+    submit(&engine, "spin", 0, 0);
+    let logs = assize().args(["logs", "tally", "--no-follow", "--http", &engine.http()]).output().unwrap();
+    let printed = String::from_utf8(logs.stdout).unwrap();
+    let last = printed.strip_prefix(&expected).unwrap_or_else(|| panic!("{printed}\nand not\n{expected}"));
+    assert!(last.contains("fault: the rules have used up their fuel") && last.lines().count() == 1, "{last}");
+    engine.stop();
+}
+
 /// `ASSIZE_PUBLISHES=100` makes a long run of it.
 #[test]
 fn z4_both_runtimes_take_publishes_under_load_and_kills() {

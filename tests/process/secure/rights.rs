@@ -30,6 +30,7 @@ fn right_of(method: &str, path: &str) -> Option<&'static str> {
         "/metrics" | "/v1/status" | "/v1/cluster" | "/v1/sources" => "watch",
         "/v1/leadership" | "/v1/engine" | "/v1/purge" | "/v1/members" => "operate",
         "/v1/domains/{domain}/module" | "/v1/domains/{domain}/back" => "publish inventory",
+        "/v1/domains/{domain}/logs" => "read",
         "/v1/kafka" => "report",
         "/v1/events" | "/v1/events/check" => "submit inventory",
         "/v1/entities/{domain}" | "/v1/entities/{domain}/{entity}" | "/v1/queries" => "read",

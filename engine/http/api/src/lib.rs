@@ -29,7 +29,7 @@ pub use events::{
     AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, HASHED_KEY, MalformedEvent,
     Refusal, hashed_key,
 };
-pub use modules::{ModuleStatus, PublishAnswer};
+pub use modules::{LogLine, LogsAnswer, ModuleStatus, PublishAnswer};
 pub use outcomes::{Change, Outcome, TransactionPart};
 pub use problem::Problem;
 pub use received::Received;

@@ -29,3 +29,29 @@ pub struct PublishAnswer {
     /// Whether the wanted rules are in force. If not, a sweep must end first: send the same request again.
     pub done: bool,
 }
+
+/// What the rules of a module have printed at one replica.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct LogsAnswer {
+    /// The number of the first line. If it is above `from`, the lines between are gone.
+    pub first: u64,
+    /// The oldest comes first.
+    pub lines: Vec<LogLine>,
+}
+
+/// One line that rules have printed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct LogLine {
+    /// That of its event, or the one after which its query has run.
+    pub slot: u64,
+    /// The key of its event in hexadecimal, or `null` for a query outside the log.
+    pub key: Option<String>,
+    /// The text is the cause of a fault.
+    pub fault: bool,
+    /// The author's text.
+    pub text: String,
+}

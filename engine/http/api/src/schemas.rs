@@ -25,6 +25,7 @@ pub fn schemas() -> Map<String, Value> {
     generator.subschema_for::<EntityPage<EntityAnswer>>();
     generator.subschema_for::<EventAnswer<'_>>();
     generator.subschema_for::<LeadershipAnswer>();
+    generator.subschema_for::<crate::LogsAnswer>();
     generator.subschema_for::<Members>();
     generator.subschema_for::<Outcome<'_>>();
     generator.subschema_for::<Problem>();

@@ -31,6 +31,9 @@ impl Context {
     /// `None` ends the call.
     #[inline]
     pub(super) fn import(&mut self, import: Import, arguments: [u32; 4], bytes: &mut [u8]) -> Option<i32> {
+        if import == Import::Log {
+            return self.log(arguments, bytes);
+        }
         let Some(mut host) = self.host.filter(|_| import != Import::Fail) else {
             return self.stop(Stopped::Failed(cause(import, arguments, bytes)));
         };
@@ -47,6 +50,16 @@ impl Context {
         }
     }
 
+    /// The price is the same whether or not the line is kept (Z19).
+    #[cold]
+    fn log(&mut self, arguments: [u32; 4], memory: &[u8]) -> Option<i32> {
+        if self.host.is_some() {
+            super::lines::add(|| text(arguments, memory));
+        }
+        self.spent += LOG_PRICE;
+        if self.spent <= self.fuel { Some(0) } else { self.stop(Stopped::OutOfFuel) }
+    }
+
     #[cold]
     fn stop(&mut self, why: Stopped) -> Option<i32> {
         self.stopped = Some(why);
@@ -54,12 +67,16 @@ impl Context {
     }
 }
 
-/// The author's text, on one line and of a bounded length.
 #[cold]
-fn cause(import: Import, [address, length, ..]: [u32; 4], memory: &[u8]) -> String {
-    if import != Import::Fail {
-        return format!("the module has called `{}` outside an event", import.name());
+fn cause(import: Import, arguments: [u32; 4], memory: &[u8]) -> String {
+    match import {
+        Import::Fail => text(arguments, memory),
+        _ => format!("the module has called `{}` outside an event", import.name()),
     }
+}
+
+/// The author's text, on one line and of a bounded length.
+fn text([address, length, ..]: [u32; 4], memory: &[u8]) -> String {
     let text = memory.get(address as usize..).unwrap_or_default();
     String::from_utf8_lossy(&text[..text.len().min(length as usize).min(1000)]).replace(char::is_control, " ")
 }
@@ -103,3 +120,4 @@ pub(super) fn stack_bytes() -> usize {
 
 /// Of any import.
 const IMPORT_PRICE: usize = 8;
+const LOG_PRICE: usize = IMPORT_PRICE + 256;

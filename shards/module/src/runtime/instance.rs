@@ -197,7 +197,9 @@ pub(super) fn cause(stopped: Stopped, fuel: u32) -> String {
     match stopped {
         Stopped::Failed(cause) => cause,
         Stopped::OutOfFuel => {
-            format!("the rules have used up their fuel of {fuel}: look for a loop, or raise `FUEL`")
+            format!(
+                "the rules have used up their fuel of {fuel}: look for a loop, or give the domain more fuel"
+            )
         }
         Stopped::Panicked(panic) => std::panic::resume_unwind(panic),
     }

@@ -5,7 +5,10 @@
 
 mod context;
 mod instance;
+mod lines;
 mod machine;
+#[cfg(feature = "compiler")]
+mod shared;
 
 use std::cell::{Cell, RefCell};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,6 +19,7 @@ use assize_typed::modules::{Code, Host, Invocation};
 use assize_wire::Hash;
 
 use instance::{Image, Instance, cause, host_fails};
+pub use lines::take_lines;
 use machine::Translation;
 
 /// Whether this build can compile modules.
@@ -54,7 +58,7 @@ pub(crate) struct Loaded {
     image: Image,
     interpreted: Box<dyn Translation>,
     /// Set when the compiler has ended, or is not going to run.
-    compiled: OnceLock<Option<Box<dyn Translation>>>,
+    compiled: OnceLock<Option<Arc<dyn Translation>>>,
     /// The process could not make an instance of the machine code.
     has_fallen_back: AtomicBool,
 }
@@ -127,10 +131,7 @@ impl Loaded {
     /// Returns when the compiler has ended.
     pub(crate) fn compile(&self) {
         #[cfg(feature = "compiler")]
-        self.compiled.get_or_init(|| {
-            let translate = std::panic::AssertUnwindSafe(|| machine::compiler::translate(&self.bytes).ok());
-            std::panic::catch_unwind(translate).ok().flatten()
-        });
+        self.compiled.get_or_init(|| shared::compile(&self.bytes));
     }
 
     #[inline]

@@ -1,0 +1,124 @@
+// Every type and feature that the templates lack, and an author's usual mistakes.
+import { divide, domain, query, reach, t, type Value } from "@assize/rules";
+import { isInteger } from "lossless-json";
+
+const Pen = {
+    small: t.tuple(t.u8, t.i8, t.u16, t.i16, t.u32, t.i32),
+    large: t.tuple(t.u64, t.i64, t.u128, t.i128),
+    price: t.decimal(2),
+    at: t.time,
+    uuid: t.uuid,
+    label: t.label(8),
+    text: t.text(300),
+    flags: t.array(t.bool, 2),
+    moods: t.list(t.enum({ calm: t.unit, fed: { grams: t.u16 } }), 3),
+    keeper: t.added(t.text(4)),
+    age: t.added(t.u8),
+};
+
+const app = domain("zoo", {
+    entities: {
+        pen: { kind: 1, id: t.u64, state: Pen, compact: true },
+        bid: {
+            kind: 2,
+            id: { market: t.u16, number: t.u32 },
+            partition: "market",
+            state: { price: t.i32, until: t.option(t.time) },
+            indexes: { best: { equal: ["market"], order: ["-price", "number"] } },
+        },
+        // Its key is its whole name.
+        visit: { kind: 3, id: { market: t.u16, day: t.u32, number: t.u64 }, partition: "market", compact: true, state: { fee: t.u128 } },
+        guest: { kind: 4, id: t.text(20), state: { visits: t.u32 } },
+    },
+    events: {
+        store: { pen: t.id("pen"), state: Pen },
+        show: { pen: t.id("pen") },
+        err: { pen: t.id("pen"), how: t.text(20) },
+        bid: { bid: t.id("bid"), price: t.i32, until: t.option(t.time) },
+        lapse: { bid: t.id("bid") },
+        range: query({ bid: t.id("bid") }),
+        fill: reach({ bid: t.id("bid") }, { kib: 1 }),
+        visit: { visit: t.id("visit") },
+        leave: { visit: t.id("visit") },
+        greet: reach({ pen: t.id("pen"), name: t.text(20) }),
+        count: { pen: t.id("pen") },
+    },
+    response: t.option(t.text(900)),
+    reasons: ["closed"],
+});
+
+function recur(depth: number): number {
+    return depth === 0 ? 0 : 1 + recur(depth - 1);
+}
+
+const MISTAKES: Record<string, (pen: Value<typeof Pen>) => unknown> = {
+    throws: () => JSON.parse("{") as unknown,
+    date: () => new Date(),
+    now: () => Date.now(),
+    random: () => Math.random(),
+    mixed: (pen) => (pen.price as unknown as number) * 0.5,
+    converted: (pen) => (pen.price = BigInt(12.5)),
+    number: (pen) => (pen.price = 12.5 as never),
+    fraction: (pen) => (pen.age = 0.5),
+    wide: (pen) => (pen.age = 256),
+    negative: (pen) => (pen.large[0] = -1n),
+    above64: (pen) => (pen.large[0] = 2n ** 64n),
+    above127: (pen) => (pen.large[3] = 2n ** 127n),
+    long: (pen) => (pen.keeper = "\u00e4\u00f6\u00fc"),
+    cut: (pen) => (pen.text = "\u{1f993}".slice(1)),
+    full: (pen) => pen.moods.push("calm", "calm", "calm", "calm"),
+    variant: (pen) => (pen.moods = ["fed" as never]),
+    promise: async () => await Promise.resolve(),
+    loop: () => {
+        for (;;);
+    },
+    recursion: () => recur(-1),
+    memory: () => new Uint8Array(20 << 20),
+};
+
+let calls = 0;
+
+export default app.rules(
+    {
+        store: (tx, { pen, state }) => tx.create(pen, state).label,
+        show(tx, { pen }) {
+            const { small, large, price, at, uuid, text, keeper, age } = tx.get(pen);
+            return [app.key(pen), ...small, ...large, price, at, uuid, text.length, keeper, age].map(String).join(" ");
+        },
+        err(tx, { pen, how }) {
+            tx.update(pen, (it) => Boolean(how === "nested" ? tx.remove(pen) : MISTAKES[how]?.(it)));
+            return null;
+        },
+        bid: (tx, { bid, price, until }) => String(tx.create(bid, { price, until }).price),
+        lapse: (tx, { bid }) => String(tx.remove(bid).price),
+        range(tx, { bid }) {
+            const { market, number } = app.key(bid);
+            const at = { price: tx.get(bid).price, number };
+            const ranges = [{}, { from: at }, { after: at }, { before: at }, { through: at, reverse: true }];
+            return ranges.map((range) => [...tx.scan("bid", "best", { market }, range)].map((id) => app.key(id).number).join("")).join(" ");
+        },
+        fill(tx, { bid }) {
+            const tried = tx.attempt(() => {
+                tx.create(bid, { price: 1, until: null });
+                tx.reject("closed");
+            });
+            let number = 0;
+            while (tx.fits("bid")) {
+                tx.create(app.id("bid", { ...app.key(bid), number: number++ }), { price: 0, until: 2n ** 63n });
+            }
+            return `${JSON.stringify(tried)} ${number}`;
+        },
+        visit: (tx, { visit }) => String(tx.create(visit, { fee: app.key(visit).number }).fee),
+        leave: (tx, { visit }) => String(tx.remove(visit).fee),
+        greet(tx, { pen, name }) {
+            const guest = app.id("guest", name);
+            tx.create(guest, { visits: 0 });
+            return String(tx.update(guest, (it) => (it.visits = tx.get(pen).small[0])).visits);
+        },
+        count: () => [++calls, isInteger("12"), recur(30), divide(5n, 2n), divide(-5n, 2n), divide(5n, -2n), divide(4n, 3n)].join(" "),
+    },
+    {
+        timers: { bid: (bid, { until }) => (until === null ? null : { at: until, event: { lapse: { bid } } }) },
+        sweeps: { visit: { 2: (visit, { fee }) => (fee > 5n ? { leave: { visit } } : null) } },
+    },
+);
