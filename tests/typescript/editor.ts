@@ -8,8 +8,6 @@ export function mistakes(tx: TxOf<typeof zoo.domain>, bid: Id<"bid">): void {
     tx.require(false, "shut");
     // @ts-expect-error This would change a copy.
     tx.get(bid).price = 1;
-    // @ts-expect-error So would this.
-    tx.update(bid, (it) => ({ ...it, price: 1 }));
     // @ts-expect-error That is the state of another kind.
     tx.create(bid, { visits: 1 });
     // @ts-expect-error A text is no id.

@@ -70,6 +70,12 @@ await test("z18_a_mistake_is_a_fault_that_names_its_remedy_and_its_line", async 
         variant: "one of its variants",
         promise: "remove `async`",
         nested: "has changed an entity",
+        copy: `only within tx.update, at ${at("copy:")}`,
+        item: "only within tx.update",
+        afterwards: "only within tx.update",
+        misspelt: "only its declared fields",
+        returned: "does not store what its function returns",
+        ids: "\u20ac pen:7 bid:0:300 guest:Zo\u00eb!",
         loop: "used up their fuel",
         recursion: "too deep",
         memory: "memory of 16 MiB",
@@ -110,9 +116,10 @@ await test("z17_timers_and_sweeps_get_each_form_of_id", async () => {
 
 await test("z18_a_wrong_declaration_fails_the_build", async () => {
     const mistakes: [string, string, RegExp][] = [
-        ['t.id("hold")', 't.id("holt")', /names no entity.*, at .assize.wrong-0.ts:\d/],
+        ['t.id("hold")', 't.id("holt")', /names no entity; the domain has: account, hold$/],
         ["kind: 1,", "kind: 1, partiton: 0,", /cannot have `partiton`/],
-        ["open: (tx", "// open: (tx", /`open` has no rule/],
+        ["open: (tx", "// open: (tx", /`open` has no rule$/],
+        ["export default", "", /must end with `export default/],
         ["const Account", 'import "node:fs"; const Account', /Could not resolve "node:fs"/],
     ];
     for (const [number, [right, wrong, cause]] of mistakes.entries()) {

@@ -1,5 +1,5 @@
 // Every type and feature that the templates lack, and an author's usual mistakes.
-import { divide, domain, query, reach, t, type Value } from "@assize/rules";
+import { divide, domain, type Id, query, reach, t, type TxOf, type Value } from "@assize/rules";
 import { isInteger } from "lossless-json";
 
 const Pen = {
@@ -51,7 +51,16 @@ function recur(depth: number): number {
     return depth === 0 ? 0 : 1 + recur(depth - 1);
 }
 
-const MISTAKES: Record<string, (pen: Value<typeof Pen>) => unknown> = {
+const MISTAKES: Record<string, (pen: Value<typeof Pen>, tx: TxOf<typeof app>, id: Id<"pen">) => unknown> = {
+    nested: (_, tx, id) => tx.remove(id),
+    copy: (_, tx, id) => Object.assign(tx.get(id), { age: 1 }),
+    item: (_, tx, id) => (tx.get(id).moods as string[]).push("calm"),
+    misspelt: (pen) => Object.assign(pen, { aeg: 1 }),
+    returned: (pen) => ({ ...pen, age: 1 }),
+    ids: (_, __, id) => {
+        const ids = [id, app.id("bid", { market: 0, number: 300 }), app.id("guest", "Zo\u00eb")];
+        throw new Error(`\u20ac ${(ids as unknown as string[]).join(" ")}!`);
+    },
     throws: () => JSON.parse("{") as unknown,
     date: () => new Date(),
     now: () => Date.now(),
@@ -86,8 +95,8 @@ export default app.rules(
             return [app.key(pen), ...small, ...large, price, at, uuid, text.length, keeper, age].map(String).join(" ");
         },
         err(tx, { pen, how }) {
-            tx.update(pen, (it) => Boolean(how === "nested" ? tx.remove(pen) : MISTAKES[how]?.(it)));
-            return null;
+            const updated = tx.update(pen, (it) => MISTAKES[how]?.(it, tx, pen));
+            return how === "afterwards" ? Object.assign(updated, { text: "" }).text : null;
         },
         bid: (tx, { bid, price, until }) => String(tx.create(bid, { price, until }).price),
         lapse: (tx, { bid }) => String(tx.remove(bid).price),

@@ -18,6 +18,15 @@ pub(super) struct CatchUnwind {
     pub(super) board: Arc<Board>,
 }
 
+impl CatchUnwind {
+    #[cold]
+    fn tell_failed_timer(&self, call: &DomainCall) {
+        let text = format!("a timer has failed: {}", crate::faults::last());
+        let line = PrintedLine { domain: call.variant.domain.0, slot: 0, key: None, is_fault: true, text };
+        self.board.printed.add(std::iter::once(line));
+    }
+}
+
 impl PanicGuard for CatchUnwind {
     #[inline]
     fn run(&self, body: &mut dyn FnMut()) -> bool {
@@ -30,6 +39,9 @@ impl PanicGuard for CatchUnwind {
         self.doing.begin(call);
         let completed = self.run(body);
         self.doing.end();
+        if !completed && call.purpose == Purpose::Timer {
+            self.tell_failed_timer(call);
+        }
         completed
     }
 

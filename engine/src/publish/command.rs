@@ -54,7 +54,7 @@ pub struct LogsCommand {
 #[derive(Clone, Debug, PartialEq, Args)]
 pub struct DevCommand {
     /// The port for HTTP and the dashboard, on 127.0.0.1
-    #[arg(long, value_name = "PORT", default_value_t = 7600, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_name = "PORT", default_value_t = 7600, value_parser = port)]
     pub http: u16,
 
     /// Delete the entities and the versions of earlier runs in this folder
@@ -76,6 +76,15 @@ pub struct ClusterOptions {
     /// Speak TLS with this key, certificate and authority; a token is in $ASSIZE_TOKEN [default: $ASSIZE_IDENTITY]
     #[arg(long, value_name = "FILE")]
     pub identity: Option<String>,
+}
+
+/// The other commands take a whole address, so this one does, too.
+fn port(text: &str) -> Result<u16, &'static str> {
+    let port = text.trim_start_matches("127.0.0.1:").trim_start_matches("localhost:");
+    port.parse()
+        .ok()
+        .filter(|port| *port > 0)
+        .ok_or("must be a port from 1 to 65535: it listens only on 127.0.0.1")
 }
 
 fn seconds(text: &str) -> Result<Duration, &'static str> {

@@ -99,7 +99,11 @@ impl Tail {
         for LogLine { slot, key, fault, text } in &lines {
             if *slot > self.skips_through || key.is_none() {
                 let mark = if *fault { "fault: " } else { "" };
-                shown += &format!("slot {slot}  {}  {mark}{text}\n", key.as_deref().unwrap_or("query"));
+                // A timer is asked outside any slot.
+                if *slot > 0 {
+                    shown += &format!("slot {slot}  {}  ", key.as_deref().unwrap_or("query"));
+                }
+                shown += &format!("{mark}{text}\n");
                 self.shown_through = self.shown_through.max(*slot);
             }
         }
