@@ -253,10 +253,12 @@ fn z4_both_runtimes_take_publishes_under_load_and_kills() {
     let mut switches =
         vec![publish(running.engine(cluster.leader()), &Tally::times(1))["slot"].as_u64().unwrap()];
     static IS_OVER: AtomicBool = AtomicBool::new(false);
+    static PAUSE: std::sync::Mutex<()> = std::sync::Mutex::new(());
     let mut client = cluster.client();
     let load = std::thread::spawn(move || {
         let mut slots = Vec::new();
         while !IS_OVER.load(Ordering::Relaxed) {
+            drop(PAUSE.lock());
             let answers = client.submit(&(0..20).map(add).collect::<Vec<_>>()).unwrap();
             slots.push(answers[0].position.slot.0);
         }
@@ -273,6 +275,8 @@ fn z4_both_runtimes_take_publishes_under_load_and_kills() {
         tally.description["events"][0]["reach"] = json!((factor > publishes / 2).then_some(8));
         switches.push(publish(running.engine(cluster.leader()), &tally)["slot"].as_u64().unwrap());
         if kills {
+            // Each start replays all load so far. With load during every start, a long run's log would keep doubling.
+            let _paused = (factor > 8).then(|| PAUSE.lock());
             running.spawn(victim);
             running.engine(victim).wait_until_serving();
         }
