@@ -21,7 +21,7 @@ fn every_rule_of_the_manual_is_in_a_spec() {
 
 #[test]
 fn every_test_that_a_spec_names_exists() {
-    let others = [".java", ".py"]
+    let others = [".java", ".py", ".ts"]
         .into_iter()
         .flat_map(tree::files)
         .filter(|file| file.path.starts_with("tests/") || file.path.contains("/tests/"));
@@ -32,6 +32,7 @@ fn every_test_that_a_spec_names_exists() {
                 format!("fn {name}("),
                 format!("void {name}("),
                 format!("def {name}("),
+                format!("test({name:?},"),
                 format!("Canary::{name},"),
             ];
             assert!(forms.iter().any(|form| tests.contains(form)), "{}: no test is called {name}", spec.path);
