@@ -35,6 +35,8 @@ fn leadership_moves_to_the_replica_that_is_named_and_back() {
         ask_until(running.engine(to), "/v1/status", |answer| answer.json()["leads"] == true);
         assert_eq!(cluster.leader(), to);
     }
+    // The next move may lead back, and a load that has not met this leader would then count neither.
+    load.wait_for(5, &mut rng);
     // Once more is no error, and without a name it is somebody else.
     let again = move_to(Some(first), &all);
     assert_eq!((&again["leader"], &again["led_before"]), (&json!(first), &json!(first)));
