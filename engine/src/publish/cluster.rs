@@ -122,6 +122,7 @@ impl Cluster {
             if late.is_empty() || began.elapsed() > SERVED_WITHIN {
                 return late;
             }
+            // No route waits for a version, so this asks again.
             thread::sleep(Duration::from_millis(20));
         }
     }

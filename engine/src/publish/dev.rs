@@ -114,6 +114,7 @@ impl Watch {
         loop {
             match self.tail.as_mut().map(|tail| tail.read(&self.cluster)) {
                 Some(Ok(Some(lines))) => show(&lines),
+                // Nothing announces a new line or a save, so this looks again.
                 _ => thread::sleep(ASKED_EVERY),
             }
             // They are taken before the build, so a save during one brings another.

@@ -27,6 +27,7 @@ pub(crate) fn logs(command: &LogsCommand) -> Result<(), Failure> {
                 Err(error) => return Err(format!("the lines cannot be written: {error}").into()),
             },
             Ok(None) if command.no_follow => return Ok(()),
+            // The route answers at once, also without new lines.
             Ok(None) => thread::sleep(ASKED_EVERY),
             Err(trouble) if command.no_follow || is_refusal(&trouble) && tail.shown_through == 0 => {
                 return Err(trouble.at(&tail.address).into());
@@ -49,6 +50,7 @@ fn is_refusal(trouble: &Trouble) -> bool {
 
 fn await_leader(cluster: &mut Cluster) -> String {
     loop {
+        // The pause comes first, because the replica that has just failed may still lead.
         thread::sleep(SOUGHT_EVERY);
         if let Ok(leader) = cluster.leader() {
             return leader;
