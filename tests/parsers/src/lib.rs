@@ -12,6 +12,7 @@ mod files;
 mod http;
 mod identity;
 mod journal;
+mod module;
 mod notation;
 mod peer;
 mod reach;
@@ -50,7 +51,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
 }
 
 /// The targets with several parsers.
-pub fn groups() -> [Target; 15] {
+pub fn groups() -> [Target; 17] {
     [
         group("journal", journal::journal, journal::seeds),
         group("superblock", superblock::superblock, superblock::seeds),
@@ -67,6 +68,8 @@ pub fn groups() -> [Target; 15] {
         group("archive", archive::archive, archive::seeds),
         group("reach", reach::reach, reach::seeds),
         group("workbook", workbook::workbook, workbook::seeds),
+        group("module", module::module, module::modules),
+        group("description", module::description, module::descriptions),
     ]
 }
 

@@ -73,4 +73,4 @@ macro_rules! fuzzed {
 
 fuzzed!(journal: 5000, superblock: 2000, checkpoint: 2000, peer: 5000, transaction: 5000, bookmark: 2000);
 fuzzed!(notation: 5000, files: 1000, http: 2000, identity: 200, configuration: 500, envelope: 2000);
-fuzzed!(archive: 2000, reach: 3000, workbook: 500);
+fuzzed!(archive: 2000, reach: 3000, workbook: 500, module: 200, description: 1000);
