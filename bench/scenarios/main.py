@@ -30,7 +30,7 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
     *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),
-    *(modules.modules, modules.looping, modules.typescript),
+    *(modules.modules, modules.looping, modules.typescript, modules.trying),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
@@ -38,7 +38,7 @@ ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tig
 ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "requests", "restore", "sweep"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "flood", "sweep"], "--bins --example applications")
-BUILDS |= dict.fromkeys(["modules", "looping", "typescript"], "--bins --example applications --features compiler")
+BUILDS |= dict.fromkeys(["modules", "looping", "typescript", "trying"], "--bins --example applications --features compiler")
 
 Results = dict[tuple[str, bool], list[Figures]]
 """By case, and whether it is of the other build."""

@@ -88,3 +88,25 @@ def typescript(run: Round, *, folder: str = "target/modules", transfers: int = 3
         publish(cluster, Path(folder, "bank-typescript.wasm").resolve())
         await_compiler(cluster, "bank")
         yield "bank: TypeScript", drive(cluster, f"payments --terminals 32760 --size 10000 --count {transfers}")
+
+
+def trying(run: Round, *, folder: str = "target/modules", transfers: int = 10_000_000) -> Cases:
+    """`assize publish --try` beside `assizectl replay`, on a backup with all transfers of the bank as a module.
+
+    --folder has bank.wasm, which `.ci/run modules` builds.
+    """
+    module = Path(folder, "bank.wasm").resolve()
+    with serving(run, "bank", 1, 'log = { bytes_max = "64GiB", checkpoint_bytes = "16GiB" }') as cluster:
+        publish(cluster, module)
+        await_compiler(cluster, "bank")
+        drive(cluster, f"payments --terminals 32760 --size 10000 --count {transfers}")
+        cluster.kill(0)
+        cluster.ctl("backup", "take", "backups", "--data", "data-0")
+        backup = next((cluster.folder / "backups").glob("slot-*"))
+        commands = {"replay": ["ctl", "replay", "--json", "--data", backup], "try": ["publish", module, "--try", backup]}
+        for side in run.in_turn(list(commands)):
+            began = time.monotonic()
+            printed = cluster.command(*commands[side])
+            took = time.monotonic() - began
+            require(side == "try" or json.loads(printed)["events"] >= transfers, f"a checkpoint has cut the log short: {printed}")
+            yield f"bank: {side}", {"s": took}

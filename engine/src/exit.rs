@@ -29,11 +29,13 @@ pub enum Exit {
     Removed = 8,
     /// A query hung, or a stop did not finish in time. Nothing that was answered is lost, and a restart is safe.
     Hung = 9,
+    /// `publish --try`: an event would differ, or could not be tried. `assizectl` says no with the same code.
+    Differs = 11,
 }
 
 impl Exit {
     /// All of them, ascending.
-    pub const ALL: [Exit; 10] = [
+    pub const ALL: [Exit; 11] = [
         Exit::Success,
         Exit::Internal,
         Exit::Usage,
@@ -44,6 +46,7 @@ impl Exit {
         Exit::Assertion,
         Exit::Removed,
         Exit::Hung,
+        Exit::Differs,
     ];
 
     /// The exit code.
@@ -96,6 +99,7 @@ Exit codes:
   7  an assertion of the engine failed; the message names it
   8  the cluster has removed this replica; its data directory is left as it is
   9  a query hung, or a stop did not finish in time; nothing that was answered is lost
+ 11  publish --try: an event would differ, or could not be tried
 With several --config, serve exits with the code of the first ring whose last run failed.";
 
 #[cfg(test)]

@@ -34,6 +34,7 @@ mod faces;
 mod faults;
 mod file_budget;
 mod founding;
+mod fuel;
 mod hold;
 mod huge_pages;
 mod last_event;

@@ -30,39 +30,49 @@ impl Endings {
     }
 }
 
-/// Of each domain: how many events it applied, and how many it refused. The other ends are not its decisions.
+/// How the events have ended that each domain has evaluated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DomainEndings {
     /// Those that had any, in the order in which they first had one.
-    domains: [Option<(DomainId, u64, u64)>; DOMAINS_MAX],
+    domains: [Option<(DomainId, Decided)>; DOMAINS_MAX],
+}
+
+/// The events of one domain. The other ends are not its decisions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Decided {
+    /// They took effect.
+    pub applied: u64,
+    /// It refused them.
+    pub rejected: u64,
+    /// Its logic failed on them.
+    pub faults: u64,
 }
 
 impl DomainEndings {
-    /// Applied, and rejected.
+    /// Since this start.
     #[must_use]
-    pub fn of(&self, domain: DomainId) -> (u64, u64) {
+    pub fn of(&self, domain: DomainId) -> Decided {
         let found = self.domains.iter().flatten().find(|found| found.0 == domain);
-        found.map_or((0, 0), |found| (found.1, found.2))
+        found.map(|found| found.1).unwrap_or_default()
     }
 
     #[inline]
     pub(crate) fn note(&mut self, domain: DomainId, status: Status) {
         match status {
-            Status::Applied => self.count(domain, 1, 0),
-            Status::Rejected => self.count(domain, 0, 1),
+            Status::Applied => self.counts(domain).applied += 1,
+            Status::Rejected => self.counts(domain).rejected += 1,
+            Status::Fault => self.counts(domain).faults += 1,
             _ => {}
         }
     }
 
     #[inline]
-    fn count(&mut self, domain: DomainId, applied: u64, rejected: u64) {
+    fn counts(&mut self, domain: DomainId) -> &mut Decided {
         // A handful of domains: a linear look is faster than a search.
         let mut places = self.domains.iter_mut();
         let place = places.find(|place| place.is_none_or(|found| found.0 == domain));
         let of = place.expect("an event was evaluated, so its domain is one of those there may be");
-        let (_, sum_applied, sum_rejected) = of.get_or_insert((domain, 0, 0));
-        *sum_applied += applied;
-        *sum_rejected += rejected;
+        &mut of.get_or_insert((domain, Decided::default())).1
     }
 }
 
@@ -99,8 +109,12 @@ mod tests {
             others.iter().for_each(|status| endings.note(domain, *status));
         }
         for domain in domains() {
-            assert_eq!(endings.of(domain), (domain.0.into(), 1), "{domain}");
+            assert_eq!(
+                endings.of(domain),
+                Decided { applied: domain.0.into(), rejected: 1, faults: 1 },
+                "{domain}"
+            );
         }
-        assert_eq!(endings.of(DomainId(7)), (0, 0));
+        assert_eq!(endings.of(DomainId(7)), Decided::default());
     }
 }

@@ -45,14 +45,14 @@ mod timers;
 pub mod warden;
 mod work;
 
-pub use arbiter::{Dictated, DomainCall, PanicGuard, Purpose, Variant};
+pub use arbiter::{Dictated, DomainCall, PanicGuard, Purpose, Variant, Witness};
 pub use assize_wire::manifest::Ordered as OrderedSlot;
 pub use budget::Budget;
 pub use checkpoint::{CheckpointStep, PartRecord, PartSize, RestoreError, ShardRestore, StateDigest};
 pub use clerk::{CopyFate, Finding};
 pub use counters::Counters;
 pub use effort::Effort;
-pub use endings::{DomainEndings, Endings};
+pub use endings::{Decided, DomainEndings, Endings};
 pub use evaluated::{Difference, Evaluated, Piece};
 pub use exchange::Exchange;
 pub use grain::Grain;

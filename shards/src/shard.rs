@@ -166,6 +166,11 @@ impl Shard {
         self
     }
 
+    /// It tells `witness` of each later run.
+    pub fn set_witness(&mut self, witness: Arc<dyn crate::Witness>) {
+        self.rules.witness = Some(witness);
+    }
+
     /// These outcomes take the place of running their events, until the next call. Only a restore may dictate any:
     /// all replicas must do it alike.
     pub fn dictate(&mut self, outcomes: Dictated) {
@@ -248,6 +253,7 @@ impl Shard {
                 keeps_pieces: !config.members.is_alone(),
                 declared: Vec::new(),
                 dictated: Dictated::default(),
+                witness: None,
                 detail: Detail::None,
             },
             parameters: Parameters::default(),

@@ -170,6 +170,9 @@ fn domain_status(readings: &DomainReadings) -> DomainStatus {
         version: numbers.version,
         applied: numbers.applied,
         rejected: numbers.rejected,
+        faults: numbers.faults,
+        mean_fuel: numbers.fuel.checked_div(numbers.runs),
+        most_fuel: (numbers.runs > 0).then_some(numbers.most_fuel),
         module: None,
     }
 }
@@ -248,7 +251,19 @@ mod tests {
     fn what_a_dashboard_reads_has_these_names() {
         let domain = DomainName { id: 7, name: "devices".to_owned() };
         let board = Board::new(1, 1).with_domains(vec![domain]);
-        board.write_domain(0, 0, &DomainNumbers { version: 2, applied: 3, rejected: 2 });
+        board.write_domain(
+            0,
+            0,
+            &DomainNumbers {
+                version: 2,
+                applied: 3,
+                rejected: 2,
+                faults: 1,
+                runs: 6,
+                fuel: 600,
+                most_fuel: 400,
+            },
+        );
         board.write_control(&ControlNumbers {
             leader: 3,
             connected: 0b101,
@@ -296,7 +311,8 @@ mod tests {
                 "bytes_written": 8192, "writes": 2, "flushes": 1, "bytes_used": 4096, "bytes_max": 1 << 20
             }}],
             "shards": shards,
-            "domains": [{ "id": 7, "name": "devices", "version": 2, "applied": 3, "rejected": 2 }],
+            "domains": [{ "id": 7, "name": "devices", "version": 2, "applied": 3, "rejected": 2, "faults": 1,
+                "mean_fuel": 100, "most_fuel": 400 }],
             "stages": null,
         });
         // The macro takes no more members.

@@ -223,7 +223,12 @@ mod tests {
         );
         board.write_shard(1, &ShardNumbers { applied: 12, ..ShardNumbers::default() });
         for shard in 0..2 {
-            let numbers = DomainNumbers { version: 1, applied: 20, rejected: 1 + shard as u64 };
+            let numbers = DomainNumbers {
+                version: 1,
+                applied: 20,
+                rejected: 1 + shard as u64,
+                ..DomainNumbers::default()
+            };
             board.write_domain(shard, 1, &numbers);
         }
         board.record_stages(1, 5, [20_000, 0, 0, 0, 0, 1_000_000_000]);

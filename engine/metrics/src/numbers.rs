@@ -244,6 +244,14 @@ numbers! {
         applied,
         /// Events that it refused.
         rejected,
+        /// Events on which its logic failed.
+        faults,
+        /// Events that have run under that version, if it is a module.
+        runs,
+        /// What they have used together.
+        fuel,
+        /// The most that one has used.
+        most_fuel,
     }
 }
 
@@ -253,6 +261,10 @@ impl DomainNumbers {
         self.version = self.version.max(other.version);
         self.applied += other.applied;
         self.rejected += other.rejected;
+        self.faults += other.faults;
+        self.runs += other.runs;
+        self.fuel += other.fuel;
+        self.most_fuel = self.most_fuel.max(other.most_fuel);
     }
 }
 

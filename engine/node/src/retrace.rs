@@ -123,6 +123,12 @@ impl Retrace {
         &self.domains
     }
 
+    /// The versions that evaluate the next slot.
+    #[must_use]
+    pub fn logic(&self) -> LogicVersions {
+        self.logic
+    }
+
     /// Reads the modules that are in force from the states as they stand (Z7).
     fn load_modules(&mut self) -> Result<(), RetraceError> {
         if !self.domains.meets_modules(&self.logic) {

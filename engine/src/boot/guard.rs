@@ -6,7 +6,7 @@ use std::sync::Arc;
 use assize_metrics::{Board, PrintedLine};
 use assize_shards::{DomainCall, PanicGuard, Purpose};
 use assize_wire::outcome::Status;
-use assize_wire::{EventKey, ShardId, Slot};
+use assize_wire::{EventKey, LogicVersion, ShardId, Slot};
 
 use crate::doing::Doing;
 use crate::logging::DomainGuard;
@@ -53,11 +53,18 @@ impl PanicGuard for CatchUnwind {
         crate::faults::tell(slot, key);
     }
 
-    fn forget_lines(&self) {
+    fn begin_module_run(&self) {
         drop(assize_module::take_lines());
+        crate::fuel::begin_run();
     }
 
-    fn tell_lines(&self, call: &DomainCall, status: Status) {
+    fn count_module_run(&self, call: &DomainCall, status: Status) {
+        if call.purpose == Purpose::Event {
+            crate::fuel::count_run(LogicVersion {
+                domain: call.variant.domain,
+                version: call.variant.version,
+            });
+        }
         let printed = assize_module::take_lines();
         let fault = (status == Status::Fault).then(crate::faults::last);
         if printed.is_empty() && fault.is_none() {

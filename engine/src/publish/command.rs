@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use assize_ctl::Point;
 use assize_node::access::ModuleName;
 use clap::Args;
 
@@ -32,6 +33,31 @@ pub struct PublishCommand {
     /// Build and check the module, write it to this file, and publish nothing
     #[arg(long, value_name = "FILE", conflicts_with_all = ["file", "http", "back", "domain", "from"])]
     pub output: Option<PathBuf>,
+
+    /// A dry run.
+    #[command(flatten)]
+    pub dry_run: DryRunOptions,
+}
+
+/// `assize publish --try`.
+#[derive(Clone, Debug, PartialEq, Args)]
+#[group(conflicts_with_all = ["http", "output", "back", "domain", "from"], requires = "place")]
+pub struct DryRunOptions {
+    /// Publish nothing, and show which events of this backup, folder of backups or archive would have come out otherwise
+    #[arg(long = "try", value_name = "BACKUP|URL")]
+    pub place: Option<PathBuf>,
+
+    /// Try the events after this slot, or after this time, such as 2026-03-02T09:14:00Z [default: all]
+    #[arg(long, value_name = "SLOT|TIME")]
+    pub after: Option<Point>,
+
+    /// Try none after this one
+    #[arg(long, value_name = "SLOT|TIME")]
+    pub to: Option<Point>,
+
+    /// The file with the key of that archive
+    #[arg(long, value_name = "FILE", default_value = "backup-key")]
+    pub key_file: PathBuf,
 }
 
 /// `assize logs`.

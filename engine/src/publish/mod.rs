@@ -15,11 +15,14 @@ use std::io::Read;
 use std::path::Path;
 
 use assize_api::PublishAnswer;
+use assize_ctl::dry_run::{Period, Report};
+use assize_domain::DomainRegistry;
 use assize_module::{Candidate, MODULE_BYTES_MAX, Runtime};
 use assize_tools::aside;
 
 use crate::exit::Exit;
 use cluster::Cluster;
+use command::DryRunOptions;
 pub use command::{ClusterOptions, DevCommand, LogsCommand, PublishCommand};
 pub(crate) use dev::dev;
 pub(crate) use logs::logs;
@@ -82,11 +85,33 @@ fn order_of(command: &PublishCommand) -> Result<Order, Failure> {
             domain.ok_or_else(|| Failure::usage("say which domain is to go back, with --domain NAME"))?;
         return Ok(Order::new(domain, Wish::Back(command.from)));
     }
-    let (domain, file) = match &command.file {
-        Some(path) => checked(path)?,
-        None => checked(&Source::here()?.build()?)?,
-    };
+    let (domain, file) = module_of(command)?;
     Ok(Order::new(domain, Wish::Module(file)))
+}
+
+/// `assize publish --try`.
+pub(crate) fn dry_run(
+    command: &PublishCommand,
+    place: &Path,
+    domains: DomainRegistry,
+) -> Result<Report, Failure> {
+    let DryRunOptions { after, to, key_file, .. } = &command.dry_run;
+    let (_, file) = module_of(command)?;
+    // With less, modules are interpreted.
+    assize_tools::host::allow_stack(assize_module::STACK_BYTES);
+    let module = Candidate::of(&file, Runtime::Compiler)?;
+    let period = Period { place, key_file, after: *after, to: *to };
+    assize_ctl::dry_run::dry_run(&module, &period, &domains.into()).map_err(|ended| match ended.exit() {
+        assize_ctl::exit::Exit::Usage => Failure::usage(ended.to_string()),
+        _ => ended.to_string().into(),
+    })
+}
+
+fn module_of(command: &PublishCommand) -> Result<(String, Vec<u8>), Failure> {
+    match &command.file {
+        Some(path) => checked(path),
+        None => checked(&Source::here()?.build()?),
+    }
 }
 
 /// The name of a module's domain, and its bytes.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use assize_metrics::{Board, ControlNumbers, CoreNumbers, DomainNumbers, LogNumbers, STAGES, ShardNumbers};
 use assize_node::{ControlGauges, Core, LogGauges, ShardGauges, StripeStages};
+use assize_shards::Decided;
 use assize_wal::Preparations;
 use assize_wire::CoreId;
 use assize_wire::outcome::Status;
@@ -86,15 +87,25 @@ impl Numbers {
         for (log, gauges) in core.log_gauges().iter().enumerate() {
             self.board.write_log(self.core, log, &of_log(gauges));
         }
-        for shard in core.shard_gauges() {
+        for (seat, shard) in core.shard_gauges().enumerate() {
             let at = shard.shard.0.into();
             self.board.write_shard(at, &of_shard(&shard));
             for (place, logic) in
                 shard.logic.iter().filter_map(|logic| Some((self.board.place_of(logic.domain.0)?, logic)))
             {
-                let (applied, rejected) = shard.counters.domains.of(logic.domain);
-                let version = logic.version.into();
-                self.board.write_domain(at, place, &DomainNumbers { version, applied, rejected });
+                let Decided { applied, rejected, faults } = shard.counters.domains.of(logic.domain);
+                // A core counts fuel for all its shards together.
+                let fuel = if seat == 0 { crate::fuel::used(logic) } else { crate::fuel::Used::default() };
+                let numbers = DomainNumbers {
+                    version: logic.version.into(),
+                    applied,
+                    rejected,
+                    faults,
+                    runs: fuel.events,
+                    fuel: fuel.sum,
+                    most_fuel: fuel.most,
+                };
+                self.board.write_domain(at, place, &numbers);
             }
         }
     }

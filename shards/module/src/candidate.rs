@@ -8,6 +8,8 @@ use assize_domain::modules::FUEL_MAX;
 use assize_typed::modules::{Code, DESCRIPTION_BYTES_MAX, Description, Export, Invocation, Types};
 use assize_wire::Hash;
 
+use crate::changes;
+use crate::publish::Refusal;
 use crate::rewrite::{Unfit, rewrite};
 use crate::runtime::{Loaded, Runtime};
 
@@ -71,6 +73,37 @@ impl Candidate {
     pub fn domain(&self, version: u16) -> impl Domain + use<> {
         self.code.compile();
         types_of(&self.description).expect("they were checked").domain(version, Some(self.code.clone()))
+    }
+
+    /// The fuel that one event has.
+    #[must_use]
+    pub fn fuel(&self) -> u32 {
+        self.description.fuel
+    }
+
+    /// It as the last possible version, on the states of `old` (Z21). An index that those lack is being filled, so a
+    /// scan of it is a fault. This waits for the compiler.
+    ///
+    /// # Errors
+    /// Why a cluster would refuse to publish it after `old`.
+    pub fn in_place_of(&self, old: &dyn Domain) -> Result<Arc<dyn Domain>, String> {
+        let json =
+            old.description().ok_or_else(|| format!("no module can take the place of `{}`", old.name()))?;
+        let old = Description::from_json(json.as_bytes())?;
+        let breaches = changes::breaches(&at_rest(old.clone()), &self.description);
+        if !breaches.is_empty() {
+            return Err(Refusal::Breaches(breaches).to_string());
+        }
+        let mut new = self.description.clone();
+        new.reaches |= old.reaches;
+        for kind in &mut new.kinds {
+            let Some(before) = old.kind(kind.number) else { continue };
+            for index in &mut kind.indexes {
+                index.filling = before.indexes.iter().all(|known| known.name != index.name || known.filling);
+            }
+        }
+        self.code.compile();
+        Ok(Arc::new(types_of(&new)?.domain(u16::MAX, Some(self.code.clone()))))
     }
 
     /// Panics if a call on this thread has left anything behind (Z3).

@@ -22,6 +22,7 @@ mod replica;
 mod rewrite;
 mod runtime;
 
+pub use assize_typed::modules::INDEX_NOT_WHOLE;
 pub use candidate::{Candidate, described};
 pub use loader::{LoadError, Loader, load_offline};
 pub use publish::{EventLimits, Leader, Published, Refusal, Stage, Sweeping, Wish, publish};

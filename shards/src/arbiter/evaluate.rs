@@ -7,15 +7,15 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use assize_domain::reach::Ended;
+use assize_domain::reach::{Ended, Transition};
 use assize_domain::{Cell, ENGINE_REASONS, EngineReason, Response, States, Verdict};
 use assize_wire::LogicVersions;
 use assize_wire::canary::{self, Canary};
 use assize_wire::limits::WIDE_EVENT_ENTITIES_MAX;
-use assize_wire::outcome::Status;
+use assize_wire::outcome::{Outcome, Status};
 
 use super::piece::{PieceAt, PieceWriter};
-use super::rules::{LogicFinder, Rules};
+use super::rules::{LogicFinder, Rules, Witness};
 use super::stock::{Copies, Stock};
 use super::stripe::Task;
 use crate::Name;
@@ -96,6 +96,9 @@ impl<'a> Evaluator<'a> {
         }
         let has_response = status != Status::Fault && reason != EngineReason::NoRoom.number();
         let response = if has_response { self.response.as_slice() } else { &[] };
+        if let Some(witness) = &self.rules.witness {
+            self.tell(&**witness, &task.outcome(status, reason, response), used, stock);
+        }
         let mut piece = PieceWriter::begin(&task.outcome(status, reason, response), out);
         if status == Status::Applied || status == Status::Fault && canary::armed(Canary::PanicKeepsChanges) {
             self.store_cells(used, stock, &mut piece);
@@ -132,7 +135,7 @@ impl<'a> Evaluator<'a> {
         let mut verdict = Verdict::Rejected(0);
         let call = logic.call_for(task);
         if logic.is_module {
-            self.rules.guard.forget_lines();
+            self.rules.guard.begin_module_run();
         }
         let has_returned = self.rules.guard.call(&call, &mut || {
             verdict = domain.evaluate(event, time, &mut States::within(cells, state_bytes_max), response);
@@ -144,9 +147,22 @@ impl<'a> Evaluator<'a> {
             _ => (Status::Fault, 0),
         };
         if logic.is_module {
-            self.rules.guard.tell_lines(&call, status);
+            self.rules.guard.count_module_run(&call, status);
         }
         (status, reason)
+    }
+
+    /// The stock still has the states from before the event.
+    #[cold]
+    fn tell(&self, witness: &dyn Witness, outcome: &Outcome<'_>, used: Used<'_>, stock: &impl Stock) {
+        let is_changed =
+            |number: &usize| outcome.status == Status::Applied && self.cells[*number].is_changed();
+        let mut changes = (0..used.places.len()).filter(is_changed).map(|number| Transition {
+            entity: used.names[number].id(),
+            before: stock.load(used.places[number]).get(),
+            after: self.cells[number].get(),
+        });
+        witness.hear(outcome, &mut changes);
     }
 
     #[inline(always)]

@@ -87,7 +87,7 @@ pub use parcel::Parcel;
 pub(crate) use plan::{Dispatch, Plan, Spares};
 pub(crate) use query::{BetweenSlots, Queries};
 pub(crate) use rules::Rules;
-pub use rules::{DomainCall, PanicGuard, Purpose};
+pub use rules::{DomainCall, PanicGuard, Purpose, Witness};
 pub(crate) use stock::Records;
 pub(crate) use stripe::{ChosenStripe, shards_in};
 pub(crate) use visit::{Visit, WaitsFor};

@@ -158,10 +158,10 @@ impl Query {
             response_bytes_max: QUERY_RESPONSE_BYTES_MAX,
         };
         let named = DomainCall::outside_log(Purpose::Query, event.domain(), event.payload());
-        rules.guard.forget_lines();
+        rules.guard.begin_module_run();
         let (status, reason) = draft.run(&call, |body| rules.guard.call(&named, body))?;
         if logic.is_module {
-            rules.guard.tell_lines(&DomainCall { slot, ..named }, status);
+            rules.guard.count_module_run(&DomainCall { slot, ..named }, status);
         }
         if status == Status::Fault {
             rules.guard.tell_fault(slot, event.key());

@@ -108,7 +108,7 @@ impl Reacher {
         };
         let named = ground.logic.call_for(*task);
         if ground.logic.is_module {
-            ground.rules.guard.forget_lines();
+            ground.rules.guard.begin_module_run();
         }
         let guard = |body: &mut dyn FnMut()| ground.rules.guard.call(&named, body);
         let ended = match dictated {
@@ -129,10 +129,14 @@ impl Reacher {
         let HeldEvent { task, ground, .. } = event;
         let (status, reason) = ended;
         if ground.logic.is_module && ground.is_lowest_home() {
-            ground.rules.guard.tell_lines(&ground.logic.call_for(*task), status);
+            ground.rules.guard.count_module_run(&ground.logic.call_for(*task), status);
         }
         if status == Status::Fault && ground.is_lowest_home() {
             ground.rules.guard.tell_fault(task.slot, task.key);
+        }
+        if let Some(witness) = &ground.rules.witness {
+            let (response, mut changes) = self.draft.transitions();
+            witness.hear(&task.outcome(status, reason, response), &mut changes);
         }
         // What a rejected event changes is its note. That stays, although the event ends its transaction (A16).
         let is_note = status == Status::Rejected && !canary::armed(Canary::NoteUndone);

@@ -6,10 +6,10 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use assize_domain::reach::Reach;
+use assize_domain::reach::{Reach, Transition};
 use assize_domain::{Domain, DomainRegistry, Homes};
 use assize_wire::annex::Detail;
-use assize_wire::outcome::Status;
+use assize_wire::outcome::{Outcome, Status};
 use assize_wire::routing::Routing;
 use assize_wire::{DomainId, EventKey, LogicVersion, LogicVersions, ShardId, Slot};
 
@@ -35,10 +35,16 @@ pub trait PanicGuard: Send + Sync {
     fn tell_fault(&self, _slot: Slot, _key: EventKey) {}
 
     /// A module is about to run an event or a query. What earlier runs have printed does not count (Z19).
-    fn forget_lines(&self) {}
+    fn begin_module_run(&self) {}
 
     /// That run counts, and ends with this status.
-    fn tell_lines(&self, _call: &DomainCall, _status: Status) {}
+    fn count_module_run(&self, _call: &DomainCall, _status: Status) {}
+}
+
+/// Hears of each run that counts, for a dry run of other rules (Z21). A replica that serves has none.
+pub trait Witness: Send + Sync {
+    /// An event has run. Its transaction may still undo it. Events come in no order, and once from each of their homes.
+    fn hear(&self, outcome: &Outcome<'_>, changes: &mut dyn Iterator<Item = Transition<'_>>);
 }
 
 /// What a domain is asked to do.
@@ -103,6 +109,7 @@ pub(crate) struct Rules {
     pub(crate) declared: Vec<(Slot, EventKey)>,
     /// Outcomes that events of the present slot get without running (Y21).
     pub(crate) dictated: Dictated,
+    pub(crate) witness: Option<Arc<dyn Witness>>,
 }
 
 impl Rules {

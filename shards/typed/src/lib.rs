@@ -126,5 +126,6 @@ pub mod modules {
         DESCRIPTION_BYTES_MAX, Description, EventType, Field, IdType, IndexField, IndexType, KindType, Type,
     };
     pub use crate::domain::{Call, Rules};
+    pub use crate::index::scan::INDEX_NOT_WHOLE;
     pub use crate::interface::{Code, Export, Host, INPUT_BYTES_MAX, Import, Invocation, Memory};
 }

@@ -1,6 +1,7 @@
 //! Rules that are published to stock replicas. The module is `tests/modules/`.
 
 mod cluster;
+mod dry_run;
 mod http;
 mod tools;
 

@@ -13,7 +13,7 @@ use crate::faces::ask_until;
 use crate::site::{Settings, Site, assize, assize_load, assizectl, text};
 
 /// The documents of a command line that succeeds.
-fn run(line: &str) -> Vec<Value> {
+pub(super) fn run(line: &str) -> Vec<Value> {
     ctl_json(&line.split(' ').collect::<Vec<_>>(), 0)
 }
 
@@ -22,7 +22,7 @@ fn refusal(line: &str) -> String {
 }
 
 /// A path in the site's folder.
-fn beside(site: &Site, name: &str) -> String {
+pub(super) fn beside(site: &Site, name: &str) -> String {
     site.data().with_file_name(name).to_str().unwrap().to_owned()
 }
 
@@ -97,7 +97,7 @@ fn z14_the_tools_learn_a_domain_of_another_program() {
 }
 
 /// Counter 7 gets 1 and 2 under the first version, and 30 under the second, which has an index.
-fn publish_twice(engine: &Engine) {
+pub(super) fn publish_twice(engine: &Engine) {
     publish(engine, &Tally::times(1));
     submit(engine, "add", 7, 1);
     submit(engine, "add", 7, 2);
@@ -166,8 +166,8 @@ fn z14_a_backup_is_read_restored_and_undone_across_publishes() {
     engine.stop();
 }
 
-/// What the archive restores. Its base has the first version and a total of 100, and its slots what `then` does.
-fn restored_from_archive(then: impl FnOnce(&Engine)) -> Site {
+/// A site with an archive. Its base has the first version and a total of 100, and its slots what `then` does.
+pub(super) fn archived(then: impl FnOnce(&Engine)) -> Site {
     let site = Site::formatted(Settings::small());
     let archive = beside(&site, "archive");
     let key = beside(&site, "key");
@@ -186,7 +186,12 @@ fn restored_from_archive(then: impl FnOnce(&Engine)) -> Site {
     let (ended, said) = follower.wait();
     assert!(ended.success(), "{said}");
     engine.stop();
+    site
+}
 
+fn restored_from_archive(then: impl FnOnce(&Engine)) -> Site {
+    let site = archived(then);
+    let [archive, key] = ["archive", "key"].map(|name| beside(&site, name));
     let restored = Site::new(Settings::small());
     run(&format!("restore {archive} --key-file {key} --replica 0 --data {}", restored.data().display()));
     restored

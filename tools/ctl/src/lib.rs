@@ -47,6 +47,7 @@ use assize_domain::DomainRegistry;
 use assize_tools::aside;
 use clap::CommandFactory;
 
+pub use backup::{Point, dry_run};
 use cli::{Cli, Command};
 use exit::{Ended, Exit};
 use print::Printer;

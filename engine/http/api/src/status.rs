@@ -315,6 +315,14 @@ pub struct DomainStatus {
     pub applied: u64,
     /// Those that it rejected.
     pub rejected: u64,
+    /// Those on which its logic failed.
+    pub faults: u64,
+    /// The fuel that an event has used on average under that version, if that is a module and has run one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mean_fuel: Option<u64>,
+    /// The most that one has used.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub most_fuel: Option<u64>,
     /// The code of that version, if it was published as a module.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub module: Option<crate::ModuleStatus>,

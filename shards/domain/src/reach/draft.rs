@@ -9,7 +9,7 @@ use assize_wire::outcome::Status;
 
 use super::excess::Excess;
 use super::rows::Rows;
-use super::{Call, Change, ReachReason, Rejected, View};
+use super::{Call, Change, ReachReason, Rejected, Transition, View};
 use crate::{ENGINE_REASONS, EngineReason, EntityId, Verdict};
 
 /// Its memory serves one run after the other.
@@ -144,6 +144,12 @@ impl Draft {
     pub fn result(&mut self) -> (&[u8], impl Iterator<Item = Change<'_>>) {
         let rows: &Rows = self.rows.get_mut();
         (&rows.response, rows.changes())
+    }
+
+    /// The same with the states before those changes.
+    pub fn transitions(&mut self) -> (&[u8], impl Iterator<Item = Transition<'_>>) {
+        let rows: &Rows = self.rows.get_mut();
+        (&rows.response, rows.transitions())
     }
 
     /// What stands for the changed pages in the last run's piece, if they do not fit it (A14): the first 16 bytes of

@@ -180,6 +180,17 @@ pub struct Change<'a> {
     pub unchanged: usize,
 }
 
+/// A changed entity or page with both its states. `None` is absent.
+#[derive(Clone, Copy, Debug)]
+pub struct Transition<'a> {
+    /// Which.
+    pub entity: EntityId,
+    /// As the event has found it.
+    pub before: Option<&'a [u8]>,
+    /// As the event leaves it.
+    pub after: Option<&'a [u8]>,
+}
+
 /// How the rules have rejected an event. Its outcome holds both, so an undo can take the same note again (Y21).
 #[derive(Clone, Copy, Debug)]
 pub struct Rejected<'a> {

@@ -6,7 +6,7 @@ use assize_wire::EngineVersion;
 use assize_wire::canary::{self, Canary};
 
 use super::meter::Meter;
-use super::{Call, Change, LARGE_STATE_BYTES_MAX, Loaded, MISSES_MAX, Scope};
+use super::{Call, Change, LARGE_STATE_BYTES_MAX, Loaded, MISSES_MAX, Scope, Transition};
 use crate::EntityId;
 
 #[derive(Default)]
@@ -299,6 +299,17 @@ impl Rows {
             let Row { entity, loaded, is_page, is_history, now, .. } = self.rows[write.row as usize];
             let state = self.state(write.row as usize);
             Change { entity, state, loaded, is_page, is_history, unchanged: now.unchanged.into() }
+        })
+    }
+
+    pub(super) fn transitions(&self) -> impl Iterator<Item = Transition<'_>> {
+        self.writes.iter().filter(|write| !write.before.is_written).map(|write| {
+            let Version { from, length, is_present, .. } = write.before;
+            Transition {
+                entity: self.rows[write.row as usize].entity,
+                before: is_present.then(|| &self.bytes[from as usize..][..length.into()]),
+                after: self.state(write.row as usize),
+            }
         })
     }
 }

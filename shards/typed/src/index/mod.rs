@@ -1,7 +1,7 @@
 //! Indexes: which trees an entity is in, and under which entries (A11, A12).
 
 pub(crate) mod page;
-mod scan;
+pub(crate) mod scan;
 mod tail;
 mod tree;
 

@@ -121,7 +121,7 @@ impl<'a> Cursor<'a> {
         let tree = index.tree(kind, equal);
         assert!(
             index.is_whole_in(version),
-            "the index `{name}` is whole only after version {since}: check `tx.version()`"
+            "the index `{name}` {INDEX_NOT_WHOLE} {since}: check `tx.version()`"
         );
         assert!(
             view.may_use(tree.root),
@@ -176,3 +176,6 @@ impl<'a> Cursor<'a> {
 }
 
 const HINTS_EVERY: usize = 8;
+
+/// A dry run knows by these words that a fault comes of a new index.
+pub const INDEX_NOT_WHOLE: &str = "is whole only after version";

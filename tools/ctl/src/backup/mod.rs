@@ -24,6 +24,7 @@
 //! | `work_folder.rs` | where those two keep a base |
 //! | `logged.rs` | an event of the log, with what came of it |
 //! | `undo/` | a restore without some events |
+//! | `dry_run/` | `assize publish --try` |
 //! | `heir.rs` | the new cluster's id, and the slots that it skips |
 //! | `target.rs` | the directory that it works in |
 //! | `founded.rs` | the directory that a restored replica starts from |
@@ -38,6 +39,7 @@
 
 mod catalog;
 mod copying;
+pub mod dry_run;
 mod error;
 mod events;
 mod fetch;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use assize_device::directory::BACKUP_FILE;
 use assize_domain::DomainRegistry;
 use assize_domain::notation::moment;
+use assize_node::ReplayedSlot;
 use assize_node::archive::LogTip;
 use assize_node::retrace::Retrace;
 use assize_shards::Published;
@@ -143,7 +144,16 @@ impl Source {
         states: &mut Retrace,
         mut tell: impl FnMut(&Stripe<'_>, &Published, &DomainRegistry) -> Result<(), Ended>,
     ) -> Result<(), Ended> {
-        self.backup.retrace(&self.recovered, states, Some(self.own.0), &mut tell)?;
+        self.each_slot(states, |states, slot| evaluate(states, slot, &mut tell))
+    }
+
+    /// Reads all its slots for `take`, which must evaluate each.
+    pub(super) fn each_slot(
+        &self,
+        states: &mut Retrace,
+        mut take: impl FnMut(&mut Retrace, ReplayedSlot) -> Result<(), Ended>,
+    ) -> Result<(), Ended> {
+        self.backup.each_slot(&self.recovered, states.slot(), Some(self.own.0), |slot| take(states, slot))?;
         let Some((file, lengths)) = &self.spool else { return Ok(()) };
         let mut offset: u64 = 0;
         for &length in lengths {
@@ -154,7 +164,7 @@ impl Source {
             let Body { declared, slots } =
                 body.map_err(|error| Ended::Io("reading the fetched slots".to_owned(), error))?;
             states.declare(&declared);
-            slots.into_iter().try_for_each(|slot| evaluate(states, slot, &mut tell))?;
+            slots.into_iter().try_for_each(|slot| take(states, slot))?;
             offset += length as u64;
         }
         Ok(())

@@ -59,7 +59,7 @@ pub(super) fn name(
 }
 
 /// A state in its domain's words, or in base64 where it has none; `null` for an entity that is absent.
-pub(super) fn state(
+pub(crate) fn state(
     domain: DomainId,
     entity: EntityId,
     state: Option<&[u8]>,
@@ -71,7 +71,7 @@ pub(super) fn state(
 }
 
 /// An event in its domain's words, or its version and payload where it has none.
-pub(super) fn event(event: &assize_domain::Event<'_>, domains: &DomainRegistry) -> Value {
+pub(crate) fn event(event: &assize_domain::Event<'_>, domains: &DomainRegistry) -> Value {
     let words = domains
         .notation(event.domain())
         .and_then(|notation| notation.event_to_json(event.version(), event.payload()));

@@ -14,7 +14,7 @@
 
 mod checkpoint;
 mod divergence;
-mod entity;
+pub(crate) mod entity;
 mod history;
 mod replay;
 mod scratch;
@@ -193,7 +193,18 @@ impl Replica {
         to: Option<u64>,
         mut tell: impl FnMut(&Stripe<'_>, &Published, &DomainRegistry) -> Result<(), Ended>,
     ) -> Result<(), Ended> {
-        let (first, last) = (states.slot(), recovered.accepted_through);
+        self.each_slot(recovered, states.slot(), to, |slot| evaluate(states, slot, &mut tell))
+    }
+
+    /// Reads those slots. `first` is that of the checkpoint.
+    pub(crate) fn each_slot(
+        &self,
+        recovered: &Recovered,
+        first: Slot,
+        to: Option<u64>,
+        mut take: impl FnMut(assize_node::ReplayedSlot) -> Result<(), Ended>,
+    ) -> Result<(), Ended> {
+        let last = recovered.accepted_through;
         let to = to.map_or(known_chosen(recovered, &self.agreed), Slot);
         if to < first || to > last {
             return Err(Ended::SlotNotKept { asked: to, first, last });
@@ -201,8 +212,7 @@ impl Replica {
         let mut directory = self.directory.clone();
         let mut reader = SlotReader::new(self.identity(), recovered.outcomes.clone());
         for slot in recovered.accepted.iter().take_while(|slot| slot.slot <= to) {
-            let slot = reader.slot(&mut directory, slot)?;
-            evaluate(states, slot, &mut tell)?;
+            take(reader.slot(&mut directory, slot)?)?;
         }
         Ok(())
     }
@@ -287,11 +297,19 @@ struct CatchUnwind;
 
 impl PanicGuard for CatchUnwind {
     fn run(&self, body: &mut dyn FnMut()) -> bool {
-        GUARDED.with(|guarded| guarded.set(true));
-        let ended = catch_unwind(AssertUnwindSafe(body)).is_ok();
-        GUARDED.with(|guarded| guarded.set(false));
-        ended
+        guarded(body).is_ok()
     }
+}
+
+/// Calls a domain, and returns the text of its panic.
+pub(crate) fn guarded(body: &mut dyn FnMut()) -> Result<(), String> {
+    GUARDED.set(true);
+    let ended = catch_unwind(AssertUnwindSafe(body));
+    GUARDED.set(false);
+    ended.map_err(|panic| match panic.downcast::<String>() {
+        Ok(text) => *text,
+        Err(panic) => panic.downcast_ref::<&str>().copied().unwrap_or_default().to_owned(),
+    })
 }
 
 thread_local! {

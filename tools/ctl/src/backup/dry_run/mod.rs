@@ -1,0 +1,89 @@
+//! A *dry run*: what would new rules have made of the events in a backup? (Z21, Z22)
+//!
+//! Each slot is replayed as always, under its own rules, while a witness notes every state before and after its change.
+//! Then the slot's events run once more in their order, under the new rules and outside the shards. So those rules may
+//! use any entity, and cannot disturb the replay.
+//!
+//! | file | is |
+//! |---|---|
+//! | `sources.rs` | which backups, or which part of an archive |
+//! | `runs.rs` | what events have answered and changed |
+//! | `past.rs` | the states as one event of a slot has found them |
+//! | `new_rules.rs` | runs an event on those |
+//! | `slot.rs` | walks through a slot, and compares |
+//! | `example.rs`, `report.rs` | what the author reads |
+
+mod example;
+mod new_rules;
+mod past;
+mod report;
+mod runs;
+mod slot;
+mod sources;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use assize_domain::DomainRegistry;
+use assize_module::Candidate;
+use assize_tools::aside;
+
+use super::Point;
+use crate::exit::Ended;
+pub use report::Report;
+use slot::DryRun;
+
+/// The events of a dry run.
+pub struct Period<'a> {
+    /// A backup, a folder of them, or an archive.
+    pub place: &'a Path,
+    /// That of an archive.
+    pub key_file: &'a Path,
+    /// None: all that the place has.
+    pub after: Option<Point>,
+    /// Likewise.
+    pub to: Option<Point>,
+}
+
+/// Tries a module on those events. `domains` are those of the program.
+///
+/// # Errors
+/// The place cannot be read, has no event of that domain, or its cluster would refuse the module.
+pub fn dry_run(
+    module: &Candidate,
+    period: &Period<'_>,
+    domains: &Arc<DomainRegistry>,
+) -> Result<Report, Ended> {
+    let mut dry_run = DryRun::new(module);
+    let mut told = Instant::now();
+    let lacks = sources::each(period, |source, after| {
+        let mut states = source.backup.restore(&source.recovered, Arc::clone(domains))?;
+        dry_run.watch(&mut states);
+        source.each_slot(&mut states, |states, slot| {
+            let manifest = &slot.ordered.manifest;
+            if told.elapsed() > TOLD_EVERY {
+                told = Instant::now();
+                aside::say(format_args!("at slot {} of {}", manifest.slot, source.tip.slot));
+            }
+            if after.iter().any(|after| after.includes(manifest.slot.0, manifest.time.0)) {
+                states.evaluate(slot)?;
+                return Ok(());
+            }
+            dry_run.try_slot(slot, states, &source.backup.agreed)
+        })
+    })?;
+    let report = Report { lacks, ..dry_run.report };
+    if report.kinds.is_empty() {
+        return Err(Ended::Usage(format!(
+            "{} has no event of {}{}, so nothing was tried. A backup has only the events since its checkpoint, and \
+             `assizectl backup list` shows their slots",
+            period.place.display(),
+            module.name(),
+            if period.after.or(period.to).is_some() { " in that period" } else { "" },
+        )));
+    }
+    Ok(report)
+}
+
+const TOLD_EVERY: Duration = Duration::from_secs(10);

@@ -1,0 +1,136 @@
+//! Runs one event under the new rules, as a shard would.
+
+use assize_domain::reach::{Call, Draft, Source, Transition};
+use assize_domain::{Cell, Domain, DomainRegistry, EngineReason, Entities, Event, Response, States, Verdict};
+use assize_module::Candidate;
+use assize_wire::outcome::Status;
+use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, StreamTime};
+
+use super::past::Past;
+use super::runs::{Run, RunAt, Runs};
+use crate::stopped::guarded;
+
+/// The new rules in the place of one old version.
+pub(super) struct NewRules {
+    pub(super) old: LogicVersion,
+    new: LogicVersion,
+    /// It reads the events and states of both.
+    pub(super) domains: DomainRegistry,
+}
+
+/// The memory of one run after the other.
+#[derive(Default)]
+pub(super) struct Scratch {
+    named: Entities,
+    draft: Draft,
+    state: Vec<u8>,
+    before: Vec<Cell>,
+    cells: Vec<Cell>,
+    response: Response,
+    runs: Runs,
+    fault: Option<String>,
+}
+
+pub(super) struct Tried<'a> {
+    pub(super) run: Run<'a>,
+    pub(super) fuel: u64,
+    /// Its cause.
+    pub(super) fault: Option<String>,
+}
+
+impl NewRules {
+    pub(super) fn of(
+        module: &Candidate,
+        old: &dyn Domain,
+        in_force: &LogicVersions,
+    ) -> Result<NewRules, String> {
+        let domain = module.in_place_of(old)?;
+        let new = LogicVersion { domain: domain.id(), version: domain.version() };
+        let mut domains = DomainRegistry::new();
+        domains.adopt(domain, in_force);
+        Ok(NewRules { old: LogicVersion { version: old.version(), ..new }, new, domains })
+    }
+
+    fn domain(&self) -> &dyn Domain {
+        self.domains.get(self.new).expect("it was adopted")
+    }
+
+    pub(super) fn is_page(&self, entity: EntityId) -> bool {
+        self.domain().reach().is_some_and(|reach| reach.is_page(entity))
+    }
+
+    pub(super) fn run<'s>(
+        &self,
+        event: Event<'_>,
+        now: StreamTime,
+        past: &Past<'_>,
+        scratch: &'s mut Scratch,
+    ) -> Tried<'s> {
+        let domain = self.domain();
+        scratch.runs.clear();
+        scratch.named.clear();
+        domain.entities(&event, &mut scratch.named).expect("Z10: later types read each earlier event");
+        let fuel_before = assize_module::fuel_spent();
+        let at = if let Some(reach) = domain.reach() {
+            let Scratch { named, draft, runs, fault, .. } = &mut *scratch;
+            // No earlier one runs modules.
+            let engine = EngineVersion::V9;
+            let call = Call {
+                reach,
+                homes: self.domains.homes(self.new),
+                event,
+                named: named.as_slice(),
+                now,
+                engine,
+                source: past,
+                response_bytes_max: reach.response_room(event.payload(), engine),
+            };
+            let ended = draft.run(&call, |body| guarded(body).map_err(|why| *fault = Some(why)).is_ok());
+            let (response, changes) = draft.transitions();
+            runs.add(ended.expect("the past never misses"), response, changes)
+        } else {
+            scratch.run_on_cells(domain, event, now, past)
+        };
+        let run = scratch.runs.get(at);
+        let fault = scratch.fault.take().filter(|_| run.ended.0 == Status::Fault);
+        Tried { run, fuel: assize_module::fuel_spent() - fuel_before, fault }
+    }
+}
+
+impl Scratch {
+    fn run_on_cells(
+        &mut self,
+        domain: &dyn Domain,
+        event: Event<'_>,
+        now: StreamTime,
+        past: &Past<'_>,
+    ) -> RunAt {
+        let Scratch { named, state, before, cells, response, runs, fault, .. } = self;
+        before.resize(named.as_slice().len(), Cell::absent());
+        for (cell, entity) in before.iter_mut().zip(named.as_slice()) {
+            state.clear();
+            let is_present = past.load(*entity, state).is_some_and(|loaded| loaded.is_present);
+            cell.load(is_present.then_some(state));
+        }
+        cells.clone_from(before);
+        response.clear();
+        let mut verdict = None;
+        let mut states = States::within(cells, domain.state_bytes_max());
+        *fault = guarded(&mut || verdict = Some(domain.evaluate(&event, now, &mut states, response))).err();
+        let changes = (0..cells.len()).filter(|at| cells[*at].is_changed()).map(|at| Transition {
+            entity: named.as_slice()[at],
+            before: before[at].get(),
+            after: cells[at].get(),
+        });
+        let creates = |change: Transition<'_>| change.before.is_none() && change.after.is_some();
+        let ended = match verdict {
+            Some(Verdict::Applied) if past.has_room || !changes.clone().any(creates) => {
+                return runs.add((Status::Applied, 0), response.as_slice(), changes);
+            }
+            Some(Verdict::Applied) => (Status::Rejected, EngineReason::NoRoom.number()),
+            Some(Verdict::Rejected(reason)) => (Status::Rejected, reason),
+            None => (Status::Fault, 0),
+        };
+        runs.add(ended, &[], std::iter::empty())
+    }
+}
