@@ -4,9 +4,10 @@ from launcher.replicas import SMALL, Replicas
 
 
 class Cluster(Replicas):
-    def __init__(self, programs, folder, replicas):
+    def __init__(self, programs, folder, replicas, program="assize"):
         changes = "rehearsal.allow_faults = true", "log.checkpoint_bytes = '16MiB'"
         super().__init__(programs, folder, SMALL, *changes, founders=replicas, shards=4, cpus=[0, 1])
+        self.program = programs / program
         self.format("--warden-capacity 256Ki --entity-capacity 16Ki --stripe-bytes-max 256KiB")
 
     def http(self, replica):

@@ -6,6 +6,7 @@ import pathlib
 import tempfile
 import time
 
+import application
 from browser import Browser
 from cluster import Cluster
 
@@ -298,6 +299,9 @@ def main():
                 entity(test, cluster)
             with Cluster(options.programs, folder / "closed", 1) as cluster:
                 closed(test, cluster)
+            for case, program in ((application.bank, "more_domains"), (application.ledger, "applications")):
+                with Cluster(options.programs, folder / program, 1, f"examples/{program}") as cluster:
+                    case(test, cluster)
         finally:
             browser.close()
     print("the dashboard does what it should")

@@ -1,5 +1,6 @@
 // The dashboard: asks /v1/cluster each second, remembers five minutes of it, and shows it.
 
+import { offerDomains } from "./application.js";
 import { alarms, changes, merged } from "./chronicle.js";
 import { attribute, byId, glyph, make, render, text } from "./dom.js";
 import { clock, count, NONE } from "./format.js";
@@ -8,12 +9,13 @@ import { banners, summary } from "./notices.js";
 import { poll } from "./poll.js";
 import { isQuarantined, withoutOwn } from "./states.js";
 import { showLogin } from "./token.js";
+import "./view_browse.js";
 import { Disks } from "./view_disks.js";
 import { Domains } from "./view_domains.js";
-import { offerDomains } from "./view_entity.js";
 import { showKafka } from "./view_kafka.js";
 import { Load } from "./view_load.js";
 import { Replicas } from "./view_replicas.js";
+import "./view_send.js";
 import { Shards } from "./view_shards.js";
 
 const EVERY_MS = 1000;

@@ -1,3 +1,4 @@
+// @ts-check
 // Asks for a token when the replica wants one. It is kept for this tab only, and no other site can send it.
 
 const KEPT = "assize-token";

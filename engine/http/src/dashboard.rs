@@ -1,4 +1,4 @@
-//! `GET /` and `/assets/...`: the live dashboard. Its files are part of the program, and it asks `/v1/cluster` alone.
+//! `GET /` and `/assets/...`: the live dashboard. Its files are part of the program, and it uses the routes of any client.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -16,24 +16,31 @@ const PAGE: Asset = Asset { name: "", kind: HTML, text: include_str!("../assets/
 const ASSETS: &[Asset] = &[
     Asset { name: "style.css", kind: CSS, text: include_str!("../assets/style.css") },
     Asset { name: "icon.svg", kind: SVG, text: include_str!("../assets/icon.svg") },
+    script("application.js", include_str!("../assets/application.js")),
+    script("ask.js", include_str!("../assets/ask.js")),
     script("charts.js", include_str!("../assets/charts.js")),
     script("chronicle.js", include_str!("../assets/chronicle.js")),
     script("dom.js", include_str!("../assets/dom.js")),
+    script("fields.js", include_str!("../assets/fields.js")),
     script("format.js", include_str!("../assets/format.js")),
     script("histogram.js", include_str!("../assets/histogram.js")),
     script("main.js", include_str!("../assets/main.js")),
     script("model.js", include_str!("../assets/model.js")),
+    script("names.js", include_str!("../assets/names.js")),
     script("notices.js", include_str!("../assets/notices.js")),
     script("poll.js", include_str!("../assets/poll.js")),
     script("scale.js", include_str!("../assets/scale.js")),
     script("states.js", include_str!("../assets/states.js")),
     script("token.js", include_str!("../assets/token.js")),
+    script("values.js", include_str!("../assets/values.js")),
+    script("view_browse.js", include_str!("../assets/view_browse.js")),
     script("view_disks.js", include_str!("../assets/view_disks.js")),
     script("view_domains.js", include_str!("../assets/view_domains.js")),
     script("view_entity.js", include_str!("../assets/view_entity.js")),
     script("view_kafka.js", include_str!("../assets/view_kafka.js")),
     script("view_load.js", include_str!("../assets/view_load.js")),
     script("view_replicas.js", include_str!("../assets/view_replicas.js")),
+    script("view_send.js", include_str!("../assets/view_send.js")),
     script("view_shards.js", include_str!("../assets/view_shards.js")),
 ];
 
