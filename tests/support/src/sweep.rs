@@ -18,7 +18,7 @@ pub fn cases(all: u64) -> u64 {
 pub fn share() -> u64 {
     match (std::env::var_os("ASSIZE_SWEEP"), std::env::var_os("CI")) {
         (Some(_), _) => 1,
-        (None, Some(_)) => 5,
+        (None, Some(_)) => 10,
         (None, None) => QUICK,
     }
 }
