@@ -30,6 +30,27 @@ fn z15_real_modules_do_what_their_pages_show() {
     bank.carry_out(&desk, || make_mistakes(&desk, bank.port));
     assert!(!desk.path("bank/bank.lock").exists());
     books.carry_out(&desk, || {});
+    develop(&desk, bank.port);
+}
+
+/// The loop of `assize dev` in Rust: a save, a printed line, and a dry run.
+fn develop(desk: &Desk, port: u16) {
+    edit(desk, "bank", "this is no Rust", "use assize_typed::*;");
+    let script = format!(
+        r#"assize dev --http {port} > ../dev.log 2>&1 &
+        trap "kill $!; cat ../dev.log >&2" EXIT
+        says() {{ naps=-1500; until grep -q "$1" ../dev.log; do kill -0 $!; sleep; done; }}
+        open() {{ assizectl submit --http 127.0.0.1:{port} '{{"domain": "bank", "event": {{"open": {{"account": "'$1'"}}}}}}'; }}
+        says Serving
+        open alice
+        sed -i 's/balance: 0/balance: 7/; s/match self {{/tx.log(format_args!("at work"));\n&/' src/lib.rs
+        says 'version 2 of bank is in force'
+        open bob
+        says '^slot .* at work'
+        assizectl backup take ../backups --data .assize/data"#
+    );
+    desk.run("bank", &script);
+    desk.expect("bank", "assize publish --try ../backups", 11, "1 of 2 events of bank would differ");
 }
 
 /// At the end of the guide, version 5 is in force.
