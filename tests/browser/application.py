@@ -102,6 +102,9 @@ def bank(test, cluster):
     forms.choose("browse-what", "account")
     forms.fill("browse", {"name begins with": "till"})
     assert sorted(row["entity"] for row in forms.rows() + forms.rows("Next page")) == sorted(f"account:{name}" for name in names)
+    forms.fill("browse", {"name begins with": "acc"})
+    forms.click("List")
+    forms.says("#browse-note", "There are none")
     test.step("events from a form, and entities by their real names")
     module(test, cluster, forms)
 
@@ -133,6 +136,8 @@ def module(test, cluster, forms):
     forms.send("spin", {"amount": "0"}, "Domain fault")
     forms.says(tile, "1 fault since")
     forms.send("add", {"counter": "1", "amount": "5"}, "\n5")
+    # A replica that starts names only the domains of its program at first.
+    test.page.evaluate("import('/assets/application.js').then((it) => it.offerDomains([{name: 'bank', version: 1}]))")
     publish(10)
     forms.says(tile, "version 2")
     forms.says(tile, "fuel \u2013")

@@ -57,9 +57,16 @@ function showForm() {
 function filtersOf() {
   /** @type {(parameter: string, label: string, type?: string) => Filter} */
   const filter = (parameter, label, type = "string") => ({ parameter, ...fieldOf({ type, format: "" }, label) });
-  if (!index) return [filter("prefix", "name begins with")];
+  const fields = domain.states?.[kind]?.properties ?? {};
+  if (!index) {
+    const prefix = filter("prefix", "name begins with");
+    // The replica would also hold a bare "a" against the kind, and find each "account:".
+    const start = fields.id?.["x-entity"] === kind && !fields.id["x-prefix"] ? `${kind}:` : "";
+    const whole = (/** @type {string} */ text) => (!text || text.startsWith(start) ? text : start + text);
+    return [{ ...prefix, read: () => whole(String(prefix.read())) }];
+  }
   return [
-    ...index.equal.map((name) => filter("equal", name)),
+    ...index.equal.map((name) => (fields[name]?.enum ? { parameter: "equal", ...fieldOf(fields[name], name) } : filter("equal", name))),
     ...index.order.slice(0, 1).flatMap((name) => [filter("after", `${name} after`), filter("until", `${name} until`)]),
     filter("reverse", "the last first", "boolean"),
   ];

@@ -56,6 +56,7 @@ function drawKey() {
 async function send() {
   const name = choice.value;
   const query = { domain: domain.name, event: { [name]: field.read() } };
+  if (!part("key").value) drawKey();
   const key = part("key").value;
   const tell = (/** @type {string} */ tone, /** @type {string} */ words) => {
     part("answer").dataset.tone = tone;

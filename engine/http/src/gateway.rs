@@ -198,7 +198,8 @@ impl Problem {
             Status::Fault => (
                 500,
                 "Domain fault",
-                "the domain's logic failed on this event, which changed nothing; the replica's log says why",
+                "the domain's logic failed on this event, which changed nothing; the replica's log says why, and for a \
+                 module so does `assize logs`",
             ),
             Status::Busy | Status::NotLeader => (503, "Not admitted", "try again, under the same key"),
         };
