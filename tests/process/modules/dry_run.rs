@@ -2,13 +2,16 @@
 
 use std::fs;
 
-use assize_test_modules::Tally;
+use assize_test_modules::{DOOMED, Tally};
 use assize_test_support::rng::Rng;
+use assize_test_support::wait::wait_until;
 use serde_json::{Value, json};
 
 use super::tools::{archived, beside, publish_twice, run};
 use super::{event, publish, submit};
-use crate::faces::{ask_with, post};
+use crate::ctl::ctl_document;
+use crate::engine::DEADLINE;
+use crate::faces::{ask, ask_with, post};
 use crate::site::{Settings, Site, assize, text};
 
 /// What it says, with single spaces.
@@ -116,6 +119,9 @@ fn z22_a_dry_run_succeeds_only_if_all_was_tried_and_nothing_differs() {
     check(&Tally::times(10), &format!(" --after {second}"), 0, &["0 of 3 events"]);
     check(&Tally::times(10), &format!(" --to {second}"), 11, &["2 of 2 events"]);
     check(&Tally::times(1), &format!(" --after {last}"), 2, &["no event of tally in that period"]);
+    check(&Tally::times(1), " --to 99999", 11, &["0 of 5 events", "which is before slot 99999"]);
+    check(&Tally::times(1), " --after 9 --to 8", 2, &["--after must lie before --to"]);
+    check(&Tally::times(1), " --to 1", 2, &["had no domain tally then"]);
     check(&Tally::times(0), "", 11, &["new fault: the rules have used up their fuel", "add 0 2 0 0 0 2"]);
 
     let silent =
@@ -128,7 +134,12 @@ fn z22_a_dry_run_succeeds_only_if_all_was_tried_and_nothing_differs() {
             .into();
     scanning.custom =
         "(drop (call $scan (i32.const 1) (i32.const 60000) (i32.const 11) (i32.const 0))) i64.const 0".into();
-    check(&scanning, "", 11, &["0 of 4 events of tally would differ, and 1 more could not be tried"]);
+    check(
+        &scanning,
+        "",
+        11,
+        &["0 of 4 events of tally would differ, and 1 more could not be tried", "index by_total"],
+    );
 
     let mut renamed = Tally::times(1);
     renamed.description["reasons"][0] = "zero".into();
@@ -136,6 +147,49 @@ fn z22_a_dry_run_succeeds_only_if_all_was_tried_and_nothing_differs() {
     check(&Tally::times(1), " --http 127.0.0.1:1", 2, &["cannot be used with"]);
     let without_try = assize().args(["publish", "none.wasm", "--after", "1"]).output().unwrap();
     expect(&text(&without_try), &["required", "--try"]);
+}
+
+#[test]
+fn z22_a_gap_in_the_period_fails_a_dry_run() {
+    let site = Site::formatted(Settings::with_checkpoints(vec![vec![0]]));
+    let engine = site.start();
+    let tally = Tally::times(1);
+    publish(&engine, &tally);
+    let first = submit(&engine, "add", 7, 1)["slot"].as_u64().unwrap();
+    let backups = back_up(&site);
+    let listed = || ctl_document(&["backup", "list", &backups], 0);
+    let saved = listed()[0]["contents"]["slot"].as_u64().unwrap();
+    wait_until(DEADLINE, || {
+        submit(&engine, "add", 7, 1);
+        (ask(&engine, "GET", "/v1/status").json()["slots"]["checkpoint"].as_u64() > Some(saved + 1))
+            .then_some(())
+    })
+    .expect("a checkpoint");
+    submit(&engine, "add", 7, 1);
+    engine.kill();
+    back_up(&site);
+    expect(
+        &tried(&site, &tally, &backups, 11),
+        &[&format!("no backup has those after slot {saved},"), " 0 of "],
+    );
+    tried(&site, &tally, &format!("{backups} --after {}", saved + 1), 11);
+    tried(&site, &tally, &format!("{backups} --to {}", saved + 1), 11);
+    tried(&site, &tally, &format!("{backups} --to {first}"), 0);
+    tried(&site, &tally, &format!("{backups} --after {}", listed()[1]["contents"]["first_slot"]), 0);
+}
+
+#[test]
+fn z22_another_timer_is_a_difference() {
+    let site = Site::formatted(Settings::small());
+    let engine = site.start();
+    let mut tally = Tally::times(1);
+    publish(&engine, &tally);
+    submit(&engine, "add", 1, DOOMED);
+    submit(&engine, "add", 2, 1);
+    engine.kill();
+    tally.description["kinds"][0]["timer"] = true.into();
+    let said = tried(&site, &tally, &back_up(&site), 11);
+    expect(&said, &["old the counter is never due new the counter is due at 1970", "1 of 2 events"]);
 }
 
 #[test]

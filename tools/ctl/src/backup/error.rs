@@ -196,7 +196,7 @@ impl fmt::Display for BackupError {
                 losses.iter().try_for_each(|loss| write!(f, "\n  {loss}"))
             }
             BackupError::Nothing => f.write_str("nothing was published yet, so there is nothing to be kept"),
-            BackupError::None(folder) => write!(f, "{} has no backup", folder.display()),
+            BackupError::None(folder) => write!(f, "{} has no backup: `assizectl backup take` makes one", folder.display()),
             BackupError::Catalog { path, reason } => {
                 write!(f, "{} does not describe a backup: {reason}", path.display())
             }

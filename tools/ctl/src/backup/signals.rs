@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::{flag, low_level};
+use signal_hook::{SigId, flag, low_level};
 
 use super::BackupError;
 use crate::exit::{Ended, Exit};
@@ -19,15 +19,17 @@ pub(crate) struct Signals {
 impl Signals {
     /// From here on the first one is only remembered. A second one ends the process where it is.
     pub(crate) fn watch() -> Result<Signals, Ended> {
-        let (came, again) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
-        let watch = |signal: i32| -> io::Result<()> {
-            flag::register_conditional_default(signal, Arc::clone(&again))?;
-            flag::register(signal, Arc::clone(&again))?;
-            flag::register_usize(signal, Arc::clone(&came), signal.unsigned_abs() as usize)?;
-            Ok(())
-        };
-        let watched = [SIGINT, SIGTERM].into_iter().try_for_each(watch);
-        watched.map_err(|error| Ended::Io("watching for signals".to_owned(), error))?;
+        let again = Arc::new(AtomicBool::new(false));
+        let signals = Signals::remember()?;
+        for_both(|signal| flag::register_conditional_default(signal, Arc::clone(&again)))?;
+        for_both(|signal| flag::register(signal, Arc::clone(&again)))?;
+        Ok(signals)
+    }
+
+    /// From here on each one is only remembered.
+    pub(crate) fn remember() -> Result<Signals, Ended> {
+        let came: Arc<AtomicUsize> = Arc::default();
+        for_both(|signal| flag::register_usize(signal, Arc::clone(&came), signal.unsigned_abs() as usize))?;
         Ok(Signals { came })
     }
 
@@ -61,4 +63,9 @@ impl Signals {
     fn came(&self) -> Option<i32> {
         i32::try_from(self.came.load(Ordering::Relaxed)).ok().filter(|signal| *signal != 0)
     }
+}
+
+fn for_both(register: impl Fn(i32) -> io::Result<SigId>) -> Result<(), Ended> {
+    let registered = [SIGINT, SIGTERM].into_iter().try_for_each(|signal| register(signal).map(drop));
+    registered.map_err(|error| Ended::Io("watching for signals".to_owned(), error))
 }

@@ -17,6 +17,8 @@ pub(super) struct WorkFolder(TempDir);
 impl WorkFolder {
     /// A process makes at most one.
     pub(super) fn new() -> Result<WorkFolder, Ended> {
+        // `timeout` sends its signal twice, and the second one must not leave the folder behind.
+        let signals = Signals::remember()?;
         // Direct reads need a disk, which /tmp often is not.
         let above: PathBuf = std::env::var_os("TMPDIR").unwrap_or("/var/tmp".into()).into();
         let made = tempfile::Builder::new()
@@ -26,7 +28,6 @@ impl WorkFolder {
         let folder = made.map_err(|error| {
             Ended::Io(format!("making a folder in {} (TMPDIR names another)", above.display()), error)
         })?;
-        let signals = Signals::watch()?;
         let path: PathBuf = folder.path().to_owned();
         thread::spawn(move || {
             while signals.check().is_ok() {

@@ -1,10 +1,11 @@
 //! One event that differs, in words.
 
 use assize_domain::Event;
+use assize_domain::notation::moment;
 use assize_wire::Position;
 use assize_wire::outcome::Status;
 
-use super::new_rules::{NewRules, Tried};
+use super::new_rules::{NewRules, OtherTimer, Tried};
 use super::runs::{OtherState, Run};
 use super::slot::Replayed;
 use crate::print::{on_one_line, utc};
@@ -22,12 +23,14 @@ pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> Strin
             None => format!("  new  {}", answer(*event, new.run, rules)),
         },
     ];
+    let domain = event.domain();
+    let kind_of =
+        |entity| rules.domains.notation(domain).and_then(|it| it.kind_of(entity)).unwrap_or_default();
     // Where the end differs, so do all states.
     if run.ended == new.run.ended {
         let mut states = run.other_states(new.run).filter(|state| !rules.is_page(state.entity));
         for OtherState { entity, old, new } in states.by_ref().take(STATES_MAX) {
-            let domain = event.domain();
-            let kind = rules.domains.notation(domain).and_then(|it| it.kind_of(entity)).unwrap_or_default();
+            let kind = kind_of(entity);
             for (side, state) in [("old", old), ("new", new)] {
                 lines.push(match state {
                     Some(_) => {
@@ -39,6 +42,13 @@ pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> Strin
         }
         if let more @ 1.. = states.count() {
             lines.push(format!("  and {more} more"));
+        }
+        if let Some(OtherTimer { entity, old, new }) = rules.other_timer(*run) {
+            for (side, due) in [("old", old), ("new", new)] {
+                let when =
+                    due.map_or("never due".to_owned(), |due| format!("due at {}", moment::to_text(due.0)));
+                lines.push(format!("  {side}  the {} is {when}", kind_of(entity)));
+            }
         }
     }
     lines.join("\n")

@@ -55,6 +55,12 @@ pub fn dry_run(
     period: &Period<'_>,
     domains: &Arc<DomainRegistry>,
 ) -> Result<Report, Ended> {
+    if let (Some(Point::Slot(after)), Some(Point::Slot(to)))
+    | (Some(Point::Time(after)), Some(Point::Time(to))) = (period.after, period.to)
+        && after >= to
+    {
+        return Err(Ended::Usage("--after must lie before --to".to_owned()));
+    }
     let mut dry_run = DryRun::new(module);
     let mut told = Instant::now();
     let lacks = sources::each(period, |source, after| {
@@ -73,6 +79,13 @@ pub fn dry_run(
             dry_run.try_slot(slot, states, &source.backup.agreed)
         })
     })?;
+    if dry_run.lacks_domain() {
+        return Err(Ended::Usage(format!(
+            "the cluster of {} had no domain {} then, so nothing was tried",
+            period.place.display(),
+            module.name()
+        )));
+    }
     let report = Report { lacks, ..dry_run.report };
     if report.kinds.is_empty() {
         return Err(Ended::Usage(format!(

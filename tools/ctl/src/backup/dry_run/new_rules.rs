@@ -1,8 +1,10 @@
 //! Runs one event under the new rules, as a shard would.
 
+use std::sync::Arc;
+
 use assize_domain::reach::{Call, Draft, Source, Transition};
 use assize_domain::{Cell, Domain, DomainRegistry, EngineReason, Entities, Event, Response, States, Verdict};
-use assize_module::Candidate;
+use assize_module::{Candidate, INDEX_NOT_WHOLE};
 use assize_wire::outcome::Status;
 use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, StreamTime};
 
@@ -13,6 +15,7 @@ use crate::stopped::guarded;
 /// The new rules in the place of one old version.
 pub(super) struct NewRules {
     pub(super) old: LogicVersion,
+    old_domains: Arc<DomainRegistry>,
     new: LogicVersion,
     /// It reads the events and states of both.
     pub(super) domains: DomainRegistry,
@@ -38,17 +41,34 @@ pub(super) struct Tried<'a> {
     pub(super) fault: Option<String>,
 }
 
+/// When one state is due, under the old rules and under the new ones.
+pub(super) struct OtherTimer {
+    pub(super) entity: EntityId,
+    pub(super) old: Option<StreamTime>,
+    pub(super) new: Option<StreamTime>,
+}
+
+impl Tried<'_> {
+    /// The name of a new index, if the run has ended at a scan of that.
+    pub(super) fn lacking_index(&self) -> Option<&str> {
+        let (before, _) = self.fault.as_ref()?.split_once(INDEX_NOT_WHOLE)?;
+        before.rsplit('`').nth(1)
+    }
+}
+
 impl NewRules {
     pub(super) fn of(
         module: &Candidate,
-        old: &dyn Domain,
+        old: LogicVersion,
+        old_domains: &Arc<DomainRegistry>,
         in_force: &LogicVersions,
     ) -> Result<NewRules, String> {
-        let domain = module.in_place_of(old)?;
+        let domain =
+            module.in_place_of(old_domains.get(old).ok_or("this program lacks the version in force")?)?;
         let new = LogicVersion { domain: domain.id(), version: domain.version() };
         let mut domains = DomainRegistry::new();
         domains.adopt(domain, in_force);
-        Ok(NewRules { old: LogicVersion { version: old.version(), ..new }, new, domains })
+        Ok(NewRules { old, old_domains: Arc::clone(old_domains), new, domains })
     }
 
     fn domain(&self) -> &dyn Domain {
@@ -57,6 +77,21 @@ impl NewRules {
 
     pub(super) fn is_page(&self, entity: EntityId) -> bool {
         self.domain().reach().is_some_and(|reach| reach.is_page(entity))
+    }
+
+    /// The first state of this run that the new rules give another timer.
+    pub(super) fn other_timer(&self, run: Run<'_>) -> Option<OtherTimer> {
+        let both = [self.old_domains.get(self.old)?.timers(), self.domain().timers()];
+        run.changes().find_map(|Transition { entity, after, .. }| {
+            let state = after?;
+            let [old, new] = both.map(|timers| {
+                let timers = timers.filter(|timers| timers.watches(entity.0.to_be_bytes()[0]))?;
+                let mut due = None;
+                guarded(&mut || due = timers.due(entity, state)).ok()?;
+                due
+            });
+            (old != new).then_some(OtherTimer { entity, old, new })
+        })
     }
 
     pub(super) fn run<'s>(

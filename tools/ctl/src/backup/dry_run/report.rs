@@ -1,6 +1,6 @@
 //! What a dry run has found, by kind of event.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 
@@ -19,6 +19,8 @@ pub struct Report {
     pub(super) fuel: u32,
     pub(super) stretches: Vec<Stretch>,
     pub(super) kinds: BTreeMap<&'static str, OfKind>,
+    /// Those that kept events from being tried.
+    pub(super) new_indexes: BTreeSet<String>,
     /// Why some slots of the period could not be read.
     pub(super) lacks: Vec<String>,
 }
@@ -37,6 +39,7 @@ pub(super) enum Finding {
     /// Another status, or another reason.
     OtherEnd,
     OtherResponse,
+    /// Or the same states with other timers.
     OtherStates,
     Same,
 }
@@ -80,7 +83,8 @@ impl Report {
     ) {
         let of_kind = self.kinds.entry(kind).or_default();
         of_kind.counts[finding as usize] += 1;
-        if finding == Finding::NotTried {
+        if let Some(index) = new.lacking_index() {
+            self.new_indexes.insert(harmless(index).to_string());
             return;
         }
         let (status, reason) = new.run.ended;
@@ -134,13 +138,18 @@ impl fmt::Display for Report {
             writeln!(f, "Slots {} to {} were replayed, from {from} to {to}.", slots.start(), slots.end())?;
         }
         for lack in &self.lacks {
-            writeln!(f, "Some slots could not be replayed: {lack}.")?;
+            writeln!(f, "Some slots could not be replayed: {}.", harmless(lack))?;
         }
         let not_tried = self.sum(Finding::NotTried);
         let tried = self.events() - not_tried;
         write!(f, "{} of {tried} events of {} would differ", tried - self.sum(Finding::Same), self.domain)?;
         if not_tried > 0 {
-            write!(f, ", and {not_tried} more could not be tried without a new index")?;
+            let names: Vec<&str> = self.new_indexes.iter().map(String::as_str).collect();
+            write!(
+                f,
+                ", and {not_tried} more could not be tried without the new index {}",
+                names.join(" or ")
+            )?;
         }
         writeln!(f, ". Nothing was published.")
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use assize_domain::modules::FUEL_MAX;
 use assize_domain::{EngineReason, Event};
-use assize_module::{Candidate, INDEX_NOT_WHOLE};
+use assize_module::Candidate;
 use assize_node::ReplayedSlot;
 use assize_node::agreed::Agreed;
 use assize_node::retrace::Retrace;
@@ -55,6 +55,11 @@ impl<'m> DryRun<'m> {
     pub(super) fn new(module: &'m Candidate) -> DryRun<'m> {
         let report = Report { domain: module.name().to_owned(), fuel: module.fuel(), ..Report::default() };
         DryRun { module, rules: None, recorder: Arc::default(), scratch: Scratch::default(), report }
+    }
+
+    /// Whether slots were replayed, and none of them under a version of the module's domain.
+    pub(super) fn lacks_domain(&self) -> bool {
+        self.rules.is_none() && !self.report.stretches.is_empty()
     }
 
     pub(super) fn watch(&self, states: &mut Retrace) {
@@ -117,8 +122,8 @@ impl<'m> DryRun<'m> {
         let in_force = states.logic();
         let logic = in_force.iter().find(|logic| Some(logic.domain) == states.domains().named(name));
         if logic != self.rules.as_ref().map(|rules| rules.old) {
-            let old = logic.and_then(|logic| states.domains().get(logic));
-            let rules = old.map(|old| NewRules::of(self.module, old, &in_force)).transpose();
+            let rules =
+                logic.map(|old| NewRules::of(self.module, old, states.domains(), &in_force)).transpose();
             self.rules = rules.map_err(|why| Ended::No(format!("the cluster would refuse {name}: {why}")))?;
         }
         Ok(())
@@ -165,13 +170,15 @@ fn kind_of(event: Event<'_>, rules: &NewRules) -> Option<&'static str> {
 }
 
 fn compare(old: Run<'_>, new: &Tried<'_>, rules: &NewRules) -> Finding {
-    if new.fault.as_ref().is_some_and(|why| why.contains(INDEX_NOT_WHOLE)) {
+    if new.lacking_index().is_some() {
         Finding::NotTried
     } else if old.ended != new.run.ended {
         Finding::OtherEnd
     } else if old.response != new.run.response {
         Finding::OtherResponse
-    } else if old.other_states(new.run).any(|state| !rules.is_page(state.entity)) {
+    } else if old.other_states(new.run).any(|state| !rules.is_page(state.entity))
+        || rules.other_timer(old).is_some()
+    {
         Finding::OtherStates
     } else {
         Finding::Same

@@ -1,6 +1,7 @@
 //! The sources that have the slots of a period, the oldest first.
 
 use assize_device::directory::BACKUP_FILE;
+use assize_node::archive::LogTip;
 
 use super::Period;
 use crate::archive::Archive;
@@ -10,24 +11,46 @@ use crate::backup::source::{Source, kept_in};
 use crate::backup::work_folder::WorkFolder;
 use crate::exit::Ended;
 
-/// `take` gets each source, and the points behind which its slots count. Returns what is damaged or lost, in words.
+/// `take` gets each source, and the points behind which its slots count. Returns what the period lacks, in words.
 pub(super) fn each(
     period: &Period<'_>,
     mut take: impl FnMut(&Source, &[Point]) -> Result<(), Ended>,
 ) -> Result<Vec<String>, Ended> {
-    let mut done = 0;
-    // Sources overlap.
+    let mut done: Option<LogTip> = None;
+    let mut has_ended = false;
+    let mut gaps = Vec::new();
     let mut take = |source: &Source| {
-        if source.tip.slot.0 > done {
-            take(source, &[Point::Slot(done), period.after.unwrap_or(Point::Slot(0))])?;
-            done = source.tip.slot.0;
+        if has_ended {
+            return Ok(());
         }
+        let checkpoint = assize_node::boot::tip(&source.recovered);
+        let since = done.map(|done| Point::Slot(done.slot.0)).or(period.after);
+        if let Some(since) = since.filter(|since| is_before(*since, checkpoint)) {
+            gaps.push(format!("no backup has those after {since}, through slot {}", checkpoint.slot));
+        }
+        // Sources overlap.
+        let known = done.map_or(checkpoint.slot, |done| done.slot.max(checkpoint.slot));
+        if source.tip.slot > known {
+            take(source, &[Point::Slot(known.0), period.after.unwrap_or(Point::Slot(0))])?;
+        }
+        done = done.filter(|done| done.slot > source.tip.slot).or(Some(source.tip));
+        has_ended = source.is_cut
+            || period.to.is_some_and(|to| to == Point::Slot(source.tip.slot.0) || is_before(to, source.tip));
         Ok(())
     };
-    match Archive::find(period.place, period.key_file)? {
-        Some(archive) => of_archive(&archive, period, &mut take),
-        None => of_backups(period, &mut take),
+    let mut lacks = match Archive::find(period.place, period.key_file)? {
+        Some(archive) => of_archive(&archive, period, &mut take)?,
+        None => of_backups(period, &mut take)?,
+    };
+    lacks.append(&mut gaps);
+    if let (Some(asked), Some(last), false) = (period.to, done, has_ended) {
+        lacks.push(OutOfReach::PastTheEnd { asked, last }.lack());
     }
+    Ok(lacks)
+}
+
+fn is_before(point: Point, tip: LogTip) -> bool {
+    !point.includes(tip.slot.0, tip.time.0)
 }
 
 type Take<'a> = dyn FnMut(&Source) -> Result<(), Ended> + 'a;
@@ -38,9 +61,7 @@ fn of_backups(period: &Period<'_>, take: &mut Take<'_>) -> Result<Vec<String>, E
             continue;
         }
         let source = Source::open(&kept.path, kept.catalog, period.to)?;
-        if source.tip.slot.0 > source.catalog.first_slot {
-            take(&source)?;
-        }
+        take(&source)?;
         if source.is_cut {
             break;
         }
