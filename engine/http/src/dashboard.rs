@@ -1,4 +1,4 @@
-//! `GET /` and `/assets/...`: the live dashboard. Its files are part of the program, and it uses the routes of any client.
+//! `GET /` and `/assets/...`: the dashboard. Its files are part of the program, and it uses the routes of any client.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 

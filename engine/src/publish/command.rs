@@ -43,7 +43,7 @@ pub struct PublishCommand {
 #[derive(Clone, Debug, PartialEq, Args)]
 #[group(conflicts_with_all = ["http", "output", "back", "domain", "from"], requires = "place")]
 pub struct DryRunOptions {
-    /// Publish nothing, and show which events of this backup, folder of backups or archive would have come out otherwise
+    /// Publish nothing, and show which events of this backup, folder of backups or archive would differ
     #[arg(long = "try", value_name = "BACKUP|URL")]
     pub place: Option<PathBuf>,
 
