@@ -31,6 +31,7 @@ impl WorkFolder {
         let path: PathBuf = folder.path().to_owned();
         thread::spawn(move || {
             while signals.check().is_ok() {
+                // The handler only sets a flag, which wakes no thread.
                 thread::sleep(LOOKED_EVERY);
             }
             // The command goes on making files until the process ends.
