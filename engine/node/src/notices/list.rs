@@ -185,7 +185,7 @@ impl fmt::Display for ListWaits {
             ),
             ListWaits::Unpublished => f.write_str(
                 "the cluster does not publish, so it cannot change: start the voters that are down, or give each a \
-                 new disk with `assizectl rejoin`",
+                 new disk with `assizectl rejoin`. If it only answers very slowly, lower the load",
             ),
         }
     }

@@ -1,6 +1,6 @@
 //! Faults amid a change of the members that chance hardly ever brings together.
 
-use assize_node::{ListChange, LogIds};
+use assize_node::{ListChange, LogIds, ParameterChange};
 use assize_wire::manifest::ChosenList;
 use assize_wire::members::Address;
 use assize_wire::{CoreId, EngineVersion, ReplicaId};
@@ -138,6 +138,29 @@ impl ClusterWorld {
         world.run_until("they ask for digests", STEPS, |world| world.cluster.now_ns >= until);
         world.cluster.replicas[0].disk.stuck_log = None;
         world.fulfil_wishes();
+        world
+    }
+
+    /// The open slots take eleven election timeouts, more events wait, and an operator raises a capacity. The list must
+    /// come before those events, because their slots may be just as slow (M20).
+    ///
+    /// # Panics
+    /// When a checker finds a fault, or events overtake the list.
+    #[must_use]
+    pub fn ordered_while_slow(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::alone(seed);
+        let marks = |world: &ClusterWorld| world.cluster.replicas[0].watermarks();
+        world.run(300);
+        world.cluster.replicas[0].disk.hung = true;
+        world.run(300);
+        world.order(ListChange::Set(ParameterChange { entity_capacity: Some(2_000), ..Default::default() }));
+        let until: u64 = world.cluster.now_ns + 11 * world.cluster.replicas[0].shape.election.timeout_ns;
+        world.run_until("time passes", STEPS, |world| world.cluster.now_ns >= until);
+        let open = marks(&world).formed;
+        assert!(marks(&world).published < open && world.checkers.newest_list.is_none());
+        world.cluster.replicas[0].disk.hung = false;
+        world.run_until_acting("the next slot is published", STEPS, |world| marks(world).published > open);
+        hold!("liveness", world.checkers.newest_list.is_some(), "M20: events have overtaken the list");
         world
     }
 

@@ -23,3 +23,8 @@ fn m9_a_disk_that_joins_in_place_of_a_promoted_one_has_no_vote() {
 fn m6_a_new_voter_does_not_lead_without_the_slot_of_its_list() {
     each_seed("m6", 0..3, |seed| ends_well(ClusterWorld::told_of_its_vote_alone(seed)));
 }
+
+#[test]
+fn m20_a_cluster_that_answers_slowly_takes_an_order() {
+    each_seed("m20", 0..3, |seed| ends_well(ClusterWorld::ordered_while_slow(seed)));
+}

@@ -37,7 +37,7 @@ pub(super) struct Membership {
     has_wishes: bool,
     /// Until then the leader forms no other slot, so that all are published and the list can follow.
     hold_until: Option<u64>,
-    /// That came to nothing, and is not tried again before this time.
+    /// That came to nothing, and is not tried again before this time. 0 until a try has failed.
     pause_until: u64,
     waits: Option<ListWaits>,
 }
@@ -121,7 +121,9 @@ impl Membership {
             return false;
         }
         let is_due = self.next_list(view.docket.tip_time(), view, out).is_some() && now >= self.pause_until;
-        self.hold_until = is_due.then(|| self.hold_until.unwrap_or(now + timeout_ns));
+        let is_first_try = self.pause_until == 0;
+        let hold_ns = if is_first_try { timeout_ns } else { LONG_HOLD_TIMEOUTS * timeout_ns };
+        self.hold_until = is_due.then(|| self.hold_until.unwrap_or(now + hold_ns));
         true
     }
 
@@ -258,6 +260,9 @@ fn has_wishes(list: &List) -> bool {
 
 /// Election timeouts between two tries to have all slots published. Clients wait during each try.
 const PAUSE_TIMEOUTS: u64 = 6;
+
+/// Election timeouts that each try but the first may take (M20). New events would wait for the same slots anyway.
+const LONG_HOLD_TIMEOUTS: u64 = 24;
 
 /// Election timeouts after which an order is refused that could not be formed.
 const ORDER_TIMEOUTS: u64 = 32;
