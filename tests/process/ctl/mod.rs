@@ -28,6 +28,7 @@ mod running;
 mod stock;
 mod stopped;
 mod tables;
+mod work_folder;
 
 use std::process::Output;
 
