@@ -362,6 +362,12 @@ impl Model {
                 }
                 None => digest_changes(&mut digested, &changes, self.reaches()),
             }
+            crate::seeds::trace!(
+                "    {position:?} at {time}, until {}: {:?} {}",
+                event.deadline().0,
+                ended.status,
+                ended.reason
+            );
             self.ended.insert(position, ended);
         }
         self.ran.insert(

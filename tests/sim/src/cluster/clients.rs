@@ -168,10 +168,18 @@ impl Clients {
         } else if self.again.len() > AGAIN_MAX || (!self.again.is_empty() && self.random.below(10) < 4) {
             self.resubmit(at, cluster, checkers);
         } else {
-            let count = 1 + self.random.below(self.mix.batch_max);
+            let count = 1 + self.random.below(self.batch_max(cluster));
             let events: Vec<_> = (0..count).map(|_| self.draw_event(cluster)).collect();
             self.submit(at, events, cluster, checkers);
         }
+    }
+
+    /// With hashes of four bits each look-up reads a sixteenth of all cold keys, so a run's steps grow with the square
+    /// of its events.
+    fn batch_max(&self, cluster: &Cluster) -> u64 {
+        let cuts_hashes =
+            cluster.replicas.iter().any(|replica| replica.shape.budget.grain.hash_mask != u64::MAX);
+        if cuts_hashes && self.history.events.len() > CUT_HASH_EVENTS { 1 } else { self.mix.batch_max }
     }
 
     /// Any client submits again what has no answer.
@@ -476,3 +484,6 @@ impl Cluster {
 
 /// Clients with so many events to send again send nothing new.
 const AGAIN_MAX: usize = 60;
+
+/// After so many events, clients send one at a time if a replica has cut hashes.
+const CUT_HASH_EVENTS: usize = 3_000;

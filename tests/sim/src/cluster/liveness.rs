@@ -121,14 +121,10 @@ impl ClusterWorld {
 
     /// Accounts and counters with a timer. Each must fire, whoever has led (T2).
     fn timers(&self) -> usize {
-        let balances = self
-            .checkers
-            .model
-            .balances()
-            .into_values()
-            .take_while(|_| self.cluster.replicas[0].shape.has_timers);
-        balances.filter(|balance| crate::bank::due_at(*balance).is_some()).count()
-            + self.checkers.model.modules.timers()
+        let model = &self.checkers.model;
+        let balances = self.cluster.replicas[0].shape.has_timers.then(|| model.balances());
+        let due = balances.into_iter().flatten().filter_map(|(_, balance)| crate::bank::due_at(balance));
+        due.count() + model.modules.timers()
     }
 
     fn has_finished(&self, at: usize) -> bool {

@@ -133,6 +133,7 @@ fn of_cluster(seed: u64, kind: Kind) -> ClusterOptions {
 /// In the name of a checker, or of the engine's own assertion, when something is broken.
 #[must_use]
 pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
+    crate::seeds::trace!("{options:?}");
     let mut world = ClusterWorld::format(options, seed);
     // Faults delay a publish for long, so most runs begin with a module.
     if !seed.is_multiple_of(4) {
