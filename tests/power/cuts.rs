@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use assize_device::{DiskEvent, DurabilityMode, Place};
 use assize_node::LogIds;
-use assize_test_support::sweep::is_thorough;
+use assize_test_support::sweep::is_sweep;
 use assize_wire::{CoreId, Hash, LogId, Slot};
 
 use crate::checks::{Found, Stripes, check};
@@ -76,7 +76,7 @@ fn survive(what: &str, cores: u16) {
     let mut rng = Rng::announced(&format!("power cuts with {what}"));
     // Each start takes the way that suits its disk at that moment.
     let modes = [DurabilityMode::WriteThenFdatasync, DurabilityMode::WriteDsync];
-    let is_run = |mode: &DurabilityMode| is_thorough() || *mode == modes[usize::from(cores % 2)];
+    let is_run = |mode: &DurabilityMode| is_sweep() || *mode == modes[usize::from(cores % 2)];
     for mode in (0..runs()).flat_map(|_| modes).filter(is_run) {
         let site = Site::new(cores);
         let run = Run::record(&site, mode, &mut rng);

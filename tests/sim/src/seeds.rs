@@ -6,17 +6,26 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::Command;
 use std::sync::Once;
 
-pub use assize_test_support::sweep::{cases, is_thorough, share};
+pub use assize_test_support::sweep::{cases, counted_cases, is_thorough, share};
 
 /// Runs `test` with the [`cases`] of these seeds, or with the one that `ASSIZE_SEED` names.
-pub fn each_seed(name: &str, seeds: std::ops::Range<u64>, mut test: impl FnMut(u64)) {
+pub fn each_seed(name: &str, seeds: std::ops::Range<u64>, test: impl FnMut(u64)) {
+    run_seeds(name, seeds.start..seeds.start + cases(seeds.end - seeds.start), test);
+}
+
+/// The same with the [`counted_cases`], for a test that asks [`all_seeds`].
+pub fn each_counted_seed(name: &str, seeds: std::ops::Range<u64>, test: impl FnMut(u64)) {
+    run_seeds(name, seeds.start..seeds.start + counted_cases(seeds.end - seeds.start), test);
+}
+
+fn run_seeds(name: &str, seeds: std::ops::Range<u64>, mut test: impl FnMut(u64)) {
     quiet();
     let seeds = match std::env::var("ASSIZE_SEED") {
         Ok(seed) => {
             let seed = seed.parse().expect("ASSIZE_SEED is a number");
             seed..seed + 1
         }
-        Err(_) => seeds.start..seeds.start + cases(seeds.end - seeds.start),
+        Err(_) => seeds,
     };
     for seed in seeds {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| test(seed))) {
@@ -35,7 +44,7 @@ fn test_target() -> String {
     stem.rsplit_once('-').map_or(stem, |(target, _hash)| target).to_owned()
 }
 
-/// Whether all seeds run, so that what only many of them reach may be asked for.
+/// Whether all counted seeds run, so that what only many of them reach may be asked for.
 pub fn all_seeds() -> bool {
     std::env::var("ASSIZE_SEED").is_err() && is_thorough()
 }

@@ -1,16 +1,30 @@
 //! How many cases a long test runs. Every test runs each time.
 //! `engine/docs/internals/contributing.md` has the table.
 
-/// Whether directed tests run all their cases: with `CI` or `ASSIZE_SWEEP` set.
+/// Whether [`counted_cases`] are all: with `CI` or `ASSIZE_SWEEP` set.
 #[must_use]
 pub fn is_thorough() -> bool {
     share() < QUICK
 }
 
-/// So many seeds, cuts or kills of a directed test run: `all`, or a fifth.
+/// Whether everything runs, as in `tests/sweep`.
+#[must_use]
+pub fn is_sweep() -> bool {
+    share() == 1
+}
+
+/// So many seeds, cuts or kills of a directed test run: `all` in a sweep, and else a fifth. In CI they are at least
+/// twelve, because a short range often lists who fails, and how.
 #[must_use]
 pub fn cases(all: u64) -> u64 {
-    if is_thorough() { all } else { all.div_ceil(5) }
+    let least: u64 = if is_thorough() { all.min(12) } else { 0 };
+    if is_sweep() { all } else { all.div_ceil(5).max(least) }
+}
+
+/// The same for a test that asserts what its cases reach together. CI runs all of those, so that it skips no assertion.
+#[must_use]
+pub fn counted_cases(all: u64) -> u64 {
+    if is_thorough() { all } else { cases(all) }
 }
 
 /// A swarm runs one in so many of its seeds.

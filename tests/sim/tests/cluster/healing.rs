@@ -1,39 +1,39 @@
 //! The cases of `cluster/healing.rs`, each with several seeds.
 
 use assize_sim::cluster::ClusterWorld;
-use assize_sim::seeds::{cases, each_seed};
+use assize_sim::seeds::each_seed;
 
 #[test]
 fn e1_e4_a_copy_ends_though_checkpoints_follow_each_other() {
-    each_seed("e1_e4_a_copy", 0..cases(10), |seed| drop(ClusterWorld::slow_disk_rejoins(seed)));
+    each_seed("e1_e4_a_copy", 0..10, |seed| drop(ClusterWorld::slow_disk_rejoins(seed)));
 }
 
 #[test]
 fn e6_e7_e8_damage_on_all_replicas_heals_under_load() {
-    each_seed("e6_e7_e8", 0..cases(30), |seed| drop(ClusterWorld::damaged_everywhere(seed)));
+    each_seed("e6_e7_e8", 0..30, |seed| drop(ClusterWorld::damaged_everywhere(seed)));
 }
 
 #[test]
 fn e9_one_whole_replica_mends_two_without_an_operator() {
-    each_seed("e9_one_whole", 0..cases(10), |seed| drop(ClusterWorld::runs_lost_on_two(seed)));
+    each_seed("e9_one_whole", 0..10, |seed| drop(ClusterWorld::runs_lost_on_two(seed)));
 }
 
 #[test]
 fn e10_a_passing_leap_neither_fires_nor_parks_a_timer() {
-    each_seed("e10_a_passing", 0..cases(10), |seed| drop(ClusterWorld::clock_leaps(seed)));
+    each_seed("e10_a_passing", 0..10, |seed| drop(ClusterWorld::clock_leaps(seed)));
 }
 
 #[test]
 fn e12_t6_timers_need_neither_the_cache_nor_a_key() {
-    each_seed("e12_t6_timers", 0..cases(20), |seed| drop(ClusterWorld::timers_beyond_memory(seed)));
+    each_seed("e12_t6_timers", 0..20, |seed| drop(ClusterWorld::timers_beyond_memory(seed)));
 }
 
 #[test]
 fn e15_slow_reads_depose_nobody() {
-    each_seed("e15_slow", 0..cases(10), |seed| drop(ClusterWorld::all_disks_are_slow(seed)));
+    each_seed("e15_slow", 0..10, |seed| drop(ClusterWorld::all_disks_are_slow(seed)));
 }
 
 #[test]
 fn e11_timers_fire_on_an_idle_replica_whose_stream_time_is_ahead() {
-    each_seed("e11_timers", 0..cases(5), |seed| drop(ClusterWorld::idle_ahead_of_the_clock(seed)));
+    each_seed("e11_timers", 0..5, |seed| drop(ClusterWorld::idle_ahead_of_the_clock(seed)));
 }

@@ -6,7 +6,7 @@ use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::options::ClusterOptions;
 use assize_sim::disk::Down;
 use assize_sim::options::Mix;
-use assize_sim::seeds::each_seed;
+use assize_sim::seeds::{each_counted_seed, each_seed};
 use assize_sim::shape::Shape;
 use assize_wal::SegmentReader;
 use assize_wire::CoreId;
@@ -85,7 +85,7 @@ fn l5_all_start_again_with_one_damaged_log() {
 #[test]
 fn l5_what_decays_while_running_is_repaired_from_peers() {
     let mut decayed = 0;
-    each_seed("l5_what_decays_while_running", 0..12, |seed| {
+    each_counted_seed("l5_what_decays_while_running", 0..12, |seed| {
         let mut world = serving(seed);
         let (late, rotten) = ((seed % 3) as usize, ((seed + 1) % 3) as usize);
         world.down(late, Down::Power);

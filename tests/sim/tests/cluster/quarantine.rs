@@ -8,7 +8,7 @@ use assize_sim::cluster::options::ClusterOptions;
 use assize_sim::cluster::options::IDS_MAX;
 use assize_sim::disk::Down;
 use assize_sim::replica::Expected;
-use assize_sim::seeds::{all_seeds, each_seed};
+use assize_sim::seeds::{all_seeds, each_counted_seed, each_seed};
 use assize_sim::shape::Shape;
 use assize_wal::{Quarantine, QuarantineKind};
 use assize_wire::{ReplicaId, Slot};
@@ -79,7 +79,7 @@ fn c5_who_has_lost_a_bit_of_its_state_is_quarantined() {
 #[test]
 fn c5_who_has_lost_a_bit_of_a_response_tells_nobody() {
     let found = AtomicUsize::new(0);
-    each_seed("c5_a_bit_of_a_response", 0..9, |seed| {
+    each_counted_seed("c5_a_bit_of_a_response", 0..9, |seed| {
         let wrong = (seed % 3) as usize;
         let mut world = cluster(seed, wrong, Some(Rehearsal::FlipResponse(Slot(4))));
         world.run(20_000);
@@ -93,7 +93,7 @@ fn c5_who_has_lost_a_bit_of_a_response_tells_nobody() {
 #[test]
 fn w6_no_checkpoint_counts_with_a_damaged_answer_while_the_third_replica_is_down() {
     let mut by_its_check = [0, 0];
-    each_seed("w6_no_checkpoint_counts", 0..6, |seed| {
+    each_counted_seed("w6_no_checkpoint_counts", 0..6, |seed| {
         let (world, version) = (ClusterWorld::damaged_beside_one_peer(seed), (seed % 2) as usize);
         let kind = world.cluster.replicas[0].quarantined.expect("it is found out").kind;
         if kind != QuarantineKind::Outcomes {
@@ -202,7 +202,7 @@ fn r3_a_quarantined_replica_is_rebuilt_from_the_others() {
 #[test]
 fn c7_a_checkpoint_that_comes_with_a_wrong_bit_is_not_taken_over() {
     let mut sent_wrong = 0;
-    each_seed("c7_a_checkpoint_that_comes_with_a_wrong_bit", 0..8, |seed| {
+    each_counted_seed("c7_a_checkpoint_that_comes_with_a_wrong_bit", 0..8, |seed| {
         let [behind, bad] = [seed % 3, (seed + 1 + seed / 3 % 2) % 3].map(|at| at as usize);
         let (checkpoint_bytes, segment_bytes) = (200 << 10, 64 << 10);
         let shape = Shape { shards: 2, checkpoint_bytes, segment_bytes, ..Shape::smallest() };

@@ -3,7 +3,7 @@
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::runner::{Kind, Run, Summary};
 use assize_sim::cluster::scenario;
-use assize_sim::seeds::{cases, until_enough};
+use assize_sim::seeds::{cases, counted_cases, until_enough};
 
 /// P1 to P9, P12, P13, C1 to C4, C8, R1, R2, R4, R5, L3 to L5, W1, D1: whatever the swarm draws, no checker finds
 /// anything.
@@ -124,7 +124,7 @@ fn a_seed_does_the_same_again() {
 fn seeds_that_failed_once_pass() {
     let lines = include_str!("../../seeds.txt").lines().rev();
     let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
-    let lines = &lines[..cases(lines.len() as u64) as usize];
+    let lines = &lines[..counted_cases(lines.len() as u64) as usize];
     std::thread::scope(|scope| lines.chunks(8).for_each(|some| drop(scope.spawn(|| pass(some)))));
 }
 

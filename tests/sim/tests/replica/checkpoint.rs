@@ -4,7 +4,7 @@ use assize_sim::bank::Op;
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::frames::event;
 use assize_sim::replica::Seen;
-use assize_sim::seeds::{all_seeds, each_seed};
+use assize_sim::seeds::{all_seeds, each_counted_seed};
 use assize_sim::shape::{EPOCH_NS, Shape};
 use assize_wal::SegmentReader;
 use assize_wal::memory::Random;
@@ -18,7 +18,7 @@ use assize_wire::outcome::Status;
 #[test]
 fn a_start_begins_from_the_newest_checkpoint_and_goes_on_as_before() {
     let mut seen = Seen::default();
-    each_seed("a_start_begins_from", 0..60, |seed| {
+    each_counted_seed("a_start_begins_from", 0..60, |seed| {
         let mut random = Random(seed ^ 0xc4ec);
         let checkpoint_bytes = (20 << 10) << random.below(5);
         let shape = Shape { checkpoint_bytes, ..Shape::random(&mut random) };

@@ -3,7 +3,7 @@
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::left::{recover_at_start, recover_logs};
 use assize_sim::replica::Replica;
-use assize_sim::seeds::{all_seeds, each_seed};
+use assize_sim::seeds::{all_seeds, each_counted_seed};
 use assize_sim::shape::Shape;
 use assize_wal::memory::Random;
 use assize_wal::recovery::Recovered;
@@ -15,7 +15,7 @@ use assize_wire::EngineVersion;
 #[test]
 fn g20_under_version_7_a_start_skips_old_segments_and_finds_the_same() {
     let mut skipped: u64 = 0;
-    each_seed("g20_under_version_7", 0..10, |seed| {
+    each_counted_seed("g20_under_version_7", 0..10, |seed| {
         let mut random = Random(seed ^ 0xc0de);
         let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
         let mut world = ClusterWorld::serving(Shape { shards: 2, cores: 1 + seed as u16 % 2, ..shape }, seed);

@@ -6,7 +6,7 @@ use assize_wal::memory::Random;
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::disk::Honesty;
 use assize_sim::replica::{Replica, Seen};
-use assize_sim::seeds::{all_seeds, cases, caught, each_seed, silently};
+use assize_sim::seeds::{all_seeds, cases, caught, each_counted_seed, silently};
 use assize_sim::shape::Shape;
 
 /// Some load, a crash, a start that may be cut short by another one; again; then everything gets its end.
@@ -40,7 +40,7 @@ fn crash_and_go_on(seed: u64, honesty: Honesty) -> ClusterWorld {
 #[test]
 fn nothing_answered_is_lost_or_doubled_by_crashes() {
     let mut seen = Seen::default();
-    each_seed("nothing_answered_is_lost", 0..150, |seed| {
+    each_counted_seed("nothing_answered_is_lost", 0..150, |seed| {
         let mut world = crash_and_go_on(seed, Honesty::Honest);
         seen.replayed += world.replica().seen.replayed;
         seen.digests_compared += world.replica().seen.digests_compared;

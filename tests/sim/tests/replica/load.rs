@@ -5,7 +5,7 @@ use assize_wire::outcome::Status;
 
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::replica::Seen;
-use assize_sim::seeds::{all_seeds, caught, each_seed};
+use assize_sim::seeds::{all_seeds, caught, each_counted_seed, each_seed};
 use assize_sim::shape::Shape;
 
 /// D1, C3, C8, W1, W2, P4: each event is answered once, as the serial model says; reads are linearizable; the log is
@@ -19,7 +19,7 @@ fn answers_and_reads_are_those_of_the_serial_model() {
     let mut seen = Seen::default();
     let mut statuses = std::collections::BTreeMap::<u8, u64>::new();
     let (mut long_fills, mut reads) = (0, 0);
-    each_seed("answers_and_reads", 0..200, |seed| {
+    each_counted_seed("answers_and_reads", 0..200, |seed| {
         let shape = Shape::random(&mut Random(seed));
         let mut world = ClusterWorld::serving(shape, seed);
         world.run(600);

@@ -8,7 +8,7 @@ use assize_wire::outcome::Status;
 use assize_sim::bank::Op;
 use assize_sim::frames::{Said, event, hello, parse_frames, submit};
 use assize_sim::replica::Replica;
-use assize_sim::seeds::{all_seeds, each_seed};
+use assize_sim::seeds::{all_seeds, each_counted_seed, each_seed};
 use assize_sim::shape::{EPOCH_NS, Shape};
 
 const CLIENTS: usize = 60;
@@ -43,7 +43,7 @@ fn request(client: usize, events: usize) -> Vec<u8> {
 #[test]
 fn b12_b15_whoever_waits_is_served() {
     let waited = AtomicUsize::new(0);
-    each_seed("whoever_waits_is_served", 0..40, |seed| {
+    each_counted_seed("whoever_waits_is_served", 0..40, |seed| {
         let mut random = assize_wal::memory::Random(seed);
         let stripe_events = if seed % 2 == 0 { 1 } else { 20 };
         let shape = Shape {
