@@ -48,6 +48,13 @@ fn z15_a_publish_goes_on_until_its_rules_are_in_force() {
 }
 
 #[test]
+fn z15_rules_are_not_called_old_after_a_lost_answer() {
+    let unchanged = Some((200, json!({"domain": "tally", "version": 1, "slot": null, "done": true})));
+    Scripted::start(vec![unchanged.clone()], None).expect("tally.wasm", 0, "is in force already\n");
+    Scripted::start(vec![LOST, unchanged], None).expect("tally.wasm", 0, "is in force\n");
+}
+
+#[test]
 fn z15_a_publish_ends_with_the_cause() {
     let stuck = Scripted::start(vec![answer(false); 2], Some("the table is full"));
     stuck.expect("tally.wasm", 1, "a sweep is stuck: the table is full");

@@ -59,7 +59,7 @@ pub(crate) fn publish(command: &PublishCommand) -> Result<String, Failure> {
         ));
     }
     let mut cluster = Cluster::of(&command.cluster).map_err(Failure::usage)?;
-    let order = order_of(command)?;
+    let mut order = order_of(command)?;
     cluster.meet()?;
     let PublishAnswer { domain, version, slot, .. } = order.carry_out(&mut cluster)?;
     for address in cluster.await_members(&domain, version) {
@@ -74,6 +74,8 @@ pub(crate) fn publish(command: &PublishCommand) -> Result<String, Failure> {
     let rules = if command.back { ", with the earlier rules" } else { "" };
     Ok(match slot {
         Some(slot) => format!("version {version} of {domain} is in force after slot {slot}{rules}\n"),
+        // This command may have brought it, and "already" would tell the author that an edit has changed nothing.
+        None if order.is_in_doubt => format!("version {version} of {domain} is in force{rules}\n"),
         None => format!("version {version} of {domain} is in force already{rules}\n"),
     })
 }

@@ -15,7 +15,7 @@ pub(super) struct Order {
     domain: String,
     wish: Wish,
     /// A request has ended without a decision, so its switch may have been chosen.
-    is_in_doubt: bool,
+    pub(super) is_in_doubt: bool,
     /// What the author was last told of a sweep.
     progress: String,
     /// Why the sweep was stuck before the last request.
@@ -40,7 +40,7 @@ impl Order {
         Order { domain, wish, is_in_doubt: false, progress: String::new(), stuck: None }
     }
 
-    pub(super) fn carry_out(mut self, cluster: &mut Cluster) -> Result<PublishAnswer, String> {
+    pub(super) fn carry_out(&mut self, cluster: &mut Cluster) -> Result<PublishAnswer, String> {
         let mut pause = PAUSE_MIN;
         let mut undecided_since = None;
         loop {
