@@ -34,7 +34,7 @@ pub(crate) fn logs(command: &LogsCommand) -> Result<(), Failure> {
             }
             Err(trouble) => {
                 aside::say(format_args!(
-                    "assize: {}. It looks for the leader again",
+                    "assize: it looks for the leader again, because of {}",
                     trouble.at(&tail.address)
                 ));
                 tail.move_to(await_leader(&mut cluster));

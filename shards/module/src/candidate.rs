@@ -75,6 +75,11 @@ impl Candidate {
         types_of(&self.description).expect("they were checked").domain(version, Some(self.code.clone()))
     }
 
+    /// Compiles it on this thread, unless that is done.
+    pub fn compile(&self) {
+        self.code.compile();
+    }
+
     /// The fuel that one event has.
     #[must_use]
     pub fn fuel(&self) -> u32 {

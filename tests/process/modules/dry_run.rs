@@ -174,6 +174,8 @@ fn z22_a_gap_in_the_period_fails_a_dry_run() {
     );
     tried(&site, &tally, &format!("{backups} --after {}", saved + 1), 11);
     tried(&site, &tally, &format!("{backups} --to {}", saved + 1), 11);
+    let within_gap = tried(&site, &tally, &format!("{backups} --after {saved} --to {}", saved + 1), 11);
+    expect(&within_gap, &["no backup has those after", "0 of 0 events"]);
     tried(&site, &tally, &format!("{backups} --to {first}"), 0);
     tried(&site, &tally, &format!("{backups} --after {}", listed()[1]["contents"]["first_slot"]), 0);
 }

@@ -64,6 +64,8 @@ pub fn dry_run(
     let mut dry_run = DryRun::new(module);
     let mut told = Instant::now();
     let lacks = sources::each(period, |source, after| {
+        // The source may have the same module, and would leave it to a thread that a busy host starves.
+        module.compile();
         let mut states = source.backup.restore(&source.recovered, Arc::clone(domains))?;
         dry_run.watch(&mut states);
         source.each_slot(&mut states, |states, slot| {
@@ -87,7 +89,7 @@ pub fn dry_run(
         )));
     }
     let report = Report { lacks, ..dry_run.report };
-    if report.kinds.is_empty() {
+    if report.kinds.is_empty() && report.lacks.is_empty() {
         return Err(Ended::Usage(format!(
             "{} has no event of {}{}, so nothing was tried. A backup has only the events since its checkpoint, and \
              `assizectl backup list` shows their slots",
