@@ -53,6 +53,7 @@ impl Order {
                     }
                 }
             }
+            // No route waits for the end of a sweep or an election, so the command asks again.
             thread::sleep(pause);
             pause = PAUSE_MAX.min(pause * 3 / 2);
         }
