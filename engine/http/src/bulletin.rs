@@ -101,6 +101,8 @@ pub enum Passing {
     ClockLeapt,
     /// This core has damaged records.
     BadBlocks(u16),
+    /// Too few replicas agree on this shard's next outcomes.
+    CopiesMissing(u16),
     /// The disk fills up.
     Disk,
     /// An outcome stream fills up.

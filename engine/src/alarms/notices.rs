@@ -33,6 +33,7 @@ fn passing(condition: Condition) -> Passing {
         Condition::StreamTimeAhead => Passing::StreamTime,
         Condition::ClockLeapt => Passing::ClockLeapt,
         Condition::BadBlocks(core) => Passing::BadBlocks(core.0),
+        Condition::CopiesMissing(shard) => Passing::CopiesMissing(shard.0),
         Condition::NotReady => Passing::NotReady,
         Condition::SetBack(peer) => Passing::SetBack(peer.0),
     }

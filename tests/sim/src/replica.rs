@@ -84,6 +84,8 @@ pub struct Seen {
     pub connected: u64,
     /// Stripes for which too few copies came for a while.
     pub copies_missing: u64,
+    /// Those of them that were published later.
+    pub copies_arrived: u64,
     /// Times that it told of a full disk.
     pub disks_full: u64,
     /// Times that it said that a shard takes no more keys.

@@ -165,17 +165,21 @@ impl Execution {
         }
         let now = at.now.monotonic_ns;
         for seat in 0..self.shards.len() {
-            let Some((slot, last)) = self.shards[seat].clerk().unpublished() else { continue };
+            let shard = self.shards[seat].id();
             let asked = &mut self.copies_asked[seat];
+            if asked.alarmed && self.shards[seat].clerk().published() >= asked.slot {
+                asked.alarmed = false;
+                out.notify(Notice::CopiesArrived { slot: asked.slot, shard });
+            }
+            let Some((slot, last)) = self.shards[seat].clerk().unpublished() else { continue };
             if asked.slot != slot {
                 (asked.slot, asked.since, asked.due) = (slot, now, now + COPIES_ASK_NS);
-                (asked.alarmed, asked.gone_told) = (false, false);
+                asked.gone_told = false;
             }
             if now < asked.due {
                 continue;
             }
             asked.due = now + COPIES_ASK_NS;
-            let shard = self.shards[seat].id();
             if !asked.alarmed && now >= asked.since + COPIES_ALARM_NS {
                 asked.alarmed = true;
                 let seen = self.shards[seat].clerk().seen(slot);
@@ -192,6 +196,9 @@ impl Execution {
             return None;
         }
         let seats = self.shards.iter().zip(&self.copies_asked);
+        if seats.clone().any(|(shard, asked)| asked.alarmed && shard.clerk().published() >= asked.slot) {
+            return Some(at.now.monotonic_ns);
+        }
         let waiting = seats.filter_map(|(shard, asked)| Some((shard.clerk().unpublished()?.0, asked)));
         waiting.map(|(slot, asked)| if asked.slot == slot { asked.due } else { at.now.monotonic_ns }).min()
     }

@@ -1,7 +1,7 @@
 //! What each notice is called, and how much it matters.
 
 use assize_consensus::Alarm;
-use assize_wire::{Ballot, CoreId, Hash, ReplicaId, Slot};
+use assize_wire::{Ballot, CoreId, Hash, ReplicaId, ShardId, Slot};
 
 use super::{Notice, RejoinNotice};
 
@@ -31,6 +31,8 @@ pub enum Condition {
     ClockLeapt,
     /// This core has damaged records.
     BadBlocks(CoreId),
+    /// Too few replicas agree on this shard's next outcomes.
+    CopiesMissing(ShardId),
     /// This replica cannot serve.
     NotReady,
 }
@@ -64,7 +66,12 @@ impl Notice {
             Notice::PeerDiverged { .. } => ("peer-diverged", ALARM),
             Notice::PeerStateDiverged { .. } => ("peer-state-diverged", ALARM),
             Notice::DivergenceReport(_) => ("first-difference", ALARM),
-            Notice::CopiesMissing { .. } => ("copies-missing", ALARM),
+            Notice::CopiesMissing { shard, .. } => {
+                ("copies-missing", Level::Alarm(Some(Condition::CopiesMissing(*shard))))
+            }
+            Notice::CopiesArrived { shard, .. } => {
+                ("copies-arrived", Level::Over(Condition::CopiesMissing(*shard)))
+            }
             Notice::CopiesGone { .. } => ("copies-gone", ALARM),
             Notice::FailureDomains { .. } => ("failure-domain-shared", ALARM),
             Notice::DiskFull(_) => ("disk-full", ALARM),

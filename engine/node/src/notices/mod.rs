@@ -80,6 +80,13 @@ pub enum Notice {
         /// Who says what, this replica included.
         seen: Vec<(ReplicaId, Hash)>,
     },
+    /// The stripe of a [`Notice::CopiesMissing`] is published.
+    CopiesArrived {
+        /// The slot.
+        slot: Slot,
+        /// The shard.
+        shard: ShardId,
+    },
     /// The device has no space for another segment of this log; told again now and then while that lasts.
     DiskFull(LogId),
     /// A timer does not come to its end (T5); told again now and then while that lasts.

@@ -105,6 +105,9 @@ fn text_of(notice: &Notice) -> String {
                 seen.join(", ")
             )
         }
+        Notice::CopiesArrived { slot, shard } => {
+            format!("slot {slot}, shard {shard}: enough replicas agree now")
+        }
         Notice::CopiesGone { slot, shard } => {
             format!(
                 "slot {slot}, shard {shard}: too few replicas still keep what its outcomes are to be compared with \

@@ -84,6 +84,7 @@ impl Replica {
             Notice::ClocksApart(_) => self.seen.clocks_apart += 1,
             Notice::StreamTimeAhead { .. } => self.seen.time_ahead += 1,
             Notice::CopiesMissing { .. } => self.seen.copies_missing += 1,
+            Notice::CopiesArrived { .. } => self.seen.copies_arrived += 1,
             Notice::CopiesGone { .. } => self.seen.copies_gone += 1,
             Notice::DiskFull(_) => self.seen.disks_full += 1,
             Notice::StateDamaged { shard, damage } => {

@@ -129,6 +129,31 @@ fn c1_two_that_fail_together_publish_nothing_by_themselves() {
     });
 }
 
+/// With three copies, two replicas choose slots and publish none. Their alarms end when the third one comes.
+#[test]
+fn c1_the_alarm_about_missing_copies_ends_when_they_come() {
+    each_seed("c1_the_alarm_about_missing_copies", 0..4, |seed| {
+        let mut options = ClusterOptions::calm(3, Shape { shards: 2, ..Shape::smallest() });
+        options.shapes.iter_mut().for_each(|shape| shape.copies = 3);
+        let mut world = ClusterWorld::format(&options, seed);
+        world.keep_down();
+        (0..2).for_each(|at| world.start(at));
+        world.run_until_acting("both lack a copy", 200_000, |world| {
+            world.cluster.replicas[..2].iter().all(|replica| replica.seen.copies_missing > 0)
+        });
+        assert!(world.cluster.replicas.iter().all(|replica| replica.seen.copies_arrived == 0));
+        world.start(2);
+        world.finish();
+        world.run_until("each alarm has ended", 1000, |world| {
+            world
+                .cluster
+                .replicas
+                .iter()
+                .all(|replica| replica.seen.copies_arrived == replica.seen.copies_missing)
+        });
+    });
+}
+
 /// TwoTruths, SecondTruthShowsLate, ReplicaDoubted: of five replicas, whose operator asked for no more than two copies,
 /// two compute the same wrong outcome. Both groups are large enough, so nobody can tell who is right: all five stop for
 /// good and say so. No client was told anything wrong by the leader, which is one of the three.
