@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::thread;
 use std::time::Duration;
 
-use assize_api::{LogLine, LogsAnswer};
+use assize_api::{DomainAnswer, LogLine, LogsAnswer};
 use assize_tools::aside;
 use assize_tools::shown::harmless;
 
@@ -17,7 +17,14 @@ pub(crate) fn logs(command: &LogsCommand) -> Result<(), Failure> {
     let domain = domain.ok_or_else(|| Failure::usage("name the domain, as in `assize logs bank`"))?;
     let mut cluster = Cluster::of(&command.cluster).map_err(Failure::usage)?;
     cluster.meet()?;
-    let mut tail = Tail::new(cluster.leader()?, domain);
+    let leader = cluster.leader()?;
+    if let Ok(DomainAnswer { module: None, .. }) = cluster.get(&leader, &format!("/v1/domains/{domain}")) {
+        aside::say(format_args!(
+            "assize: {domain} is compiled into the replicas, so its rules print nothing here. The replica's own log has \
+             the causes of its faults"
+        ));
+    }
+    let mut tail = Tail::new(leader, domain);
     loop {
         match tail.read(&cluster) {
             Ok(Some(lines)) => match io::stdout().write_all(lines.as_bytes()) {
@@ -33,10 +40,12 @@ pub(crate) fn logs(command: &LogsCommand) -> Result<(), Failure> {
                 return Err(trouble.at(&tail.address).into());
             }
             Err(trouble) => {
-                aside::say(format_args!(
-                    "assize: it looks for the leader again, because of {}",
-                    trouble.at(&tail.address)
-                ));
+                let why = match trouble {
+                    // It has answered before, so advice about its port would mislead.
+                    Trouble::Silence(_) => format!("{}: it no longer answers", tail.address),
+                    Trouble::Problem(_) => trouble.at(&tail.address),
+                };
+                aside::say(format_args!("assize: {why}. This command looks for the leader again"));
                 tail.move_to(await_leader(&mut cluster));
             }
         }

@@ -238,6 +238,9 @@ fn z19_only_the_run_that_counts_prints_its_lines() {
     let printed = String::from_utf8(logs.stdout).unwrap();
     let last = printed.strip_prefix(&expected).unwrap_or_else(|| panic!("{printed}\nand not\n{expected}"));
     assert!(last.contains("fault: the rules have used up their fuel") && last.lines().count() == 1, "{last}");
+    let other =
+        assize().args(["logs", "inventory", "--no-follow", "--http", &engine.http()]).output().unwrap();
+    assert!(String::from_utf8(other.stderr).unwrap().contains("inventory is compiled into the replicas"));
     engine.stop();
 }
 
