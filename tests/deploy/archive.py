@@ -142,7 +142,7 @@ def y6_a_changed_or_missing_object_is_named_with_the_last_good_slot(folder):
             assert code == 4 and f"(--to {marks[1]})" in said, said
         assert shop.restored("archive", "--to", marks[1])["slot"] == marks[1]
         middle.write_bytes(whole)
-        assert "another key" in shop.refused_restore("archive", "--key-file", "assize-secret")[1]
+        assert "another key than those of --key-file" in shop.refused_restore("archive", "--key-file", "assize-secret")[1]
         assert "with its zone" in shop.refused_restore("archive", "--to", "2026-03-02 09:14:00")[1]
         assert shop.refused_restore("archive", "--to", "2001-01-01T00:00:00Z")[0] == 2
 

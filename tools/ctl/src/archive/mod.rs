@@ -220,5 +220,6 @@ fn slot_in(text: &str) -> Option<Slot> {
 
 /// A bit may also flip on the way here.
 const READS_OF_A_BAD_OBJECT: usize = 2;
-const DOES_NOT_OPEN: &str = "was changed, or was written with another key";
+const DOES_NOT_OPEN: &str =
+    "was changed, or was written with another key than those of --key-file or [backup] key_file";
 const NEEDS_NEWER_PROGRAM: &str = "needs a newer program";
