@@ -7,7 +7,7 @@ use assize_test_support::rng::Rng;
 use assize_test_support::wait::wait_until;
 use serde_json::{Value, json};
 
-use super::tools::{archived, beside, publish_twice, run};
+use super::tools::{archived, beside, publish_twice, restored_from_archive, run, with_archive};
 use super::{event, publish, submit};
 use crate::ctl::ctl_document;
 use crate::engine::DEADLINE;
@@ -202,4 +202,12 @@ fn z21_an_archive_is_tried_across_its_publishes() {
         &tried(&site, &Tally::times(1).indexed(), &archive, 11),
         &["old applied 133 new applied 106", " add 2 0 "],
     );
+}
+
+#[test]
+fn z22_the_archive_of_a_restored_cluster_names_its_parent() {
+    let restored = restored_from_archive(|engine| drop(publish(engine, &Tally::times(5))));
+    let site = with_archive(restored, |_| {});
+    let archive = format!("{} --key-file {}", beside(&site, "archive"), beside(&site, "key"));
+    expect(&tried(&site, &Tally::times(100), &archive, 0), &["restored from its parent", "0 of 1 events"]);
 }

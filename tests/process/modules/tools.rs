@@ -168,7 +168,10 @@ fn z14_a_backup_is_read_restored_and_undone_across_publishes() {
 
 /// A site with an archive. Its base has the first version and a total of 100, and its slots what `then` does.
 pub(super) fn archived(then: impl FnOnce(&Engine)) -> Site {
-    let site = Site::formatted(Settings::small());
+    with_archive(Site::formatted(Settings::small()), then)
+}
+
+pub(super) fn with_archive(site: Site, then: impl FnOnce(&Engine)) -> Site {
     let archive = beside(&site, "archive");
     let key = beside(&site, "key");
     fs::create_dir(&archive).unwrap();
@@ -189,7 +192,7 @@ pub(super) fn archived(then: impl FnOnce(&Engine)) -> Site {
     site
 }
 
-fn restored_from_archive(then: impl FnOnce(&Engine)) -> Site {
+pub(super) fn restored_from_archive(then: impl FnOnce(&Engine)) -> Site {
     let site = archived(then);
     let [archive, key] = ["archive", "key"].map(|name| beside(&site, name));
     let restored = Site::new(Settings::small());

@@ -16,7 +16,7 @@ use crate::exit::Ended;
 pub(crate) struct Life {
     pub(super) cluster: ClusterId,
     pub(super) place: String,
-    pub(super) parent: Option<Parent>,
+    pub(crate) parent: Option<Parent>,
     /// When its oldest base was taken. None if it has no base.
     pub(super) first_base_ns: Option<u64>,
     /// The time of its last slot or its last base. If that slot does not open, it is when the store got the object.
@@ -67,7 +67,7 @@ pub(super) fn lives(archives: &[Archive]) -> Result<Vec<Life>, Ended> {
     archives.iter().map(life).collect()
 }
 
-fn life(archive: &Archive) -> Result<Life, Ended> {
+pub(crate) fn life(archive: &Archive) -> Result<Life, Ended> {
     let names = bases::of(archive)?;
     let End { head, last_name } = slots::end(archive, names.last().map_or(Slot::ZERO, |base| base.slot))?;
     let is_readable = last_name <= head.tip.slot;

@@ -1,9 +1,10 @@
 //! One event that differs, in words.
 
 use assize_domain::Event;
-use assize_domain::notation::moment;
+use assize_domain::notation::{Notation, moment};
 use assize_wire::Position;
 use assize_wire::outcome::Status;
+use serde_json::Value;
 
 use super::new_rules::{NewRules, OtherTimer, Tried};
 use super::runs::{OtherState, Run};
@@ -14,8 +15,15 @@ use crate::stopped::entity;
 pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> String {
     let Replayed { position: Position { slot, shard, index }, time, key, event, run, head } = old;
     let within = if head.is_some() { ", in a transaction" } else { "" };
+    let mut json = entity::event(event, &rules.domains);
+    if let Some(name) = json.pointer_mut("/timer/entity")
+        && let Some(notation) = rules.domains.notation(event.domain())
+        && let Some(real) = real_name(name, notation, [*run, new.run])
+    {
+        *name = real.into();
+    }
     let mut lines = vec![
-        entity::event(event, &rules.domains).to_string(),
+        json.to_string(),
         format!("  at   {slot}.{shard}.{index}, {}, key {key}{within}", utc(time.0 / 1_000_000)),
         format!("  old  {}", answer(*event, *run, rules)),
         match &new.fault {
@@ -54,6 +62,14 @@ pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> Strin
     lines.join("\n")
 }
 
+/// A timer's event has only the hash of a long id. The entity's state has its text.
+fn real_name(name: &Value, notation: &dyn Notation, runs: [Run<'_>; 2]) -> Option<String> {
+    let entity = notation.entity_from_text(name.as_str()?).ok()?;
+    let change = runs.into_iter().flat_map(Run::changes).find(|change| change.entity == entity)?;
+    let state = notation.state_to_json(entity, change.before?)?;
+    Some(format!("{}:{}", notation.kind_of(entity)?, state["id"].as_str()?))
+}
+
 fn answer(event: Event<'_>, run: Run<'_>, rules: &NewRules) -> String {
     let (status, reason) = run.ended;
     let domain = event.domain();
@@ -64,3 +80,33 @@ fn answer(event: Event<'_>, run: Run<'_>, rules: &NewRules) -> String {
 }
 
 const STATES_MAX: usize = 3;
+
+#[cfg(test)]
+mod tests {
+    use assize_domain::reach::Transition;
+    use serde_json::json;
+
+    use super::super::runs::Runs;
+    use super::*;
+
+    #[test]
+    fn a_timer_names_its_entity_by_the_text_of_its_id() {
+        let description = json!({
+            "interface": 1, "name": "seats", "id": 700, "fuel": 1_000_000, "response": "unit", "reasons": [],
+            "kinds": [{"number": 1, "name": "hold", "id": {"text": 40}, "fields": [{"name": "paid", "holds": "bool"}]}],
+            "events": [{"name": "expire", "holds": {"struct": [{"name": "hold", "holds": {"id": 1}}]}}],
+        });
+        let domain = assize_module::described(description.to_string().as_bytes(), 1).unwrap();
+        let notation = domain.notation().unwrap();
+        let entity = notation.entity_from_text("hold:row-17-seat-4-of-friday").unwrap();
+        let hashed = notation.entity_to_text(entity);
+        assert!(hashed.contains('~'), "{hashed}");
+
+        let mut runs = Runs::default();
+        let removal = Transition { entity, before: Some(b"\x17row-17-seat-4-of-friday\0"), after: None };
+        let removes = runs.add((Status::Applied, 0), &[], [removal].into_iter());
+        let rejects = runs.add((Status::Rejected, 1), &[], [].into_iter());
+        let name = real_name(&hashed.into(), notation, [runs.get(rejects), runs.get(removes)]);
+        assert_eq!(name.unwrap(), "hold:row-17-seat-4-of-friday");
+    }
+}

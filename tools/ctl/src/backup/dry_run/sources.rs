@@ -2,9 +2,10 @@
 
 use assize_device::directory::BACKUP_FILE;
 use assize_node::archive::LogTip;
+use assize_tools::aside;
 
 use super::Period;
-use crate::archive::Archive;
+use crate::archive::{Archive, clusters};
 use crate::backup::Backups;
 use crate::backup::point::{OutOfReach, Point};
 use crate::backup::source::{Source, kept_in};
@@ -74,6 +75,11 @@ fn of_backups(period: &Period<'_>, take: &mut Take<'_>) -> Result<Vec<String>, E
 }
 
 fn of_archive(archive: &Archive, period: &Period<'_>, take: &mut Take<'_>) -> Result<Vec<String>, Ended> {
+    if let Some(parent) = clusters::life(archive)?.parent {
+        aside::say(format_args!(
+            "this cluster was {parent}. To try the events before that, name the archive of that parent"
+        ));
+    }
     let work = WorkFolder::new()?;
     let mut lacks = Vec::new();
     let mut from = period.after.unwrap_or(Point::Slot(0));
