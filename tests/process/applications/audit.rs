@@ -16,8 +16,8 @@ use super::outcomes;
 use super::reach::cluster;
 use crate::cluster::Running;
 use crate::ctl::ctl_json;
-use crate::engine::Engine;
-use crate::faces::{ask_until, ask_with};
+use crate::engine::{DEADLINE, Engine};
+use crate::faces::{ask, ask_with};
 use crate::memory::{LEAST, metric};
 use crate::rng::Rng;
 
@@ -273,11 +273,15 @@ fn a16_the_books_agree_with_a_plain_bookkeeper_under_kills_and_with_the_least_me
         if round == ROUNDS / 2 {
             let json = "content-type: application/json\r\n";
             for replica in 0..3 {
-                let ordered = ask_with(running.engine(replica), "POST", "/v1/purge", json, r#"{"slot": 1}"#);
-                assert!(ordered.status < 300, "{}", ordered.body);
-                ask_until(running.engine(replica), "/v1/status", |it| {
-                    it.json()["slots"]["checkpoint"].as_u64() > Some(1)
-                });
+                let engine = running.engine(replica);
+                // A replica that serves may not be ready yet, and then takes no order. So a caller repeats it.
+                wait_until(DEADLINE, || {
+                    let ordered = ask_with(engine, "POST", "/v1/purge", json, r#"{"slot": 1}"#);
+                    assert!(ordered.status < 300, "{}", ordered.body);
+                    let status = ask(engine, "GET", "/v1/status").json();
+                    (status["slots"]["checkpoint"].as_u64() > Some(1)).then_some(())
+                })
+                .expect("the purge brings a checkpoint");
             }
         }
     }
