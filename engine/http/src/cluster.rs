@@ -121,12 +121,26 @@ impl Seen {
         while let Some(answer) = asked.join_next().await {
             let Ok((replica, answer)) = answer else { continue };
             let last = self.last.entry(replica).or_default();
-            match answer {
-                Ok(status) => (last.problem, last.status) = (None, Some((Instant::now(), status))),
+            match answer.map(|status| check_sender(status, &faces.about.cluster, replica)) {
+                Ok(Ok(status)) => (last.problem, last.status) = (None, Some((Instant::now(), status))),
+                // Its addresses go, too, so that no tool sends a request there.
+                Ok(Err(stranger)) => *last = LastSeen { problem: Some(stranger), ..LastSeen::default() },
                 Err(problem) => last.problem = Some(problem),
             }
         }
         self.asked_at = Some(Instant::now());
+    }
+}
+
+/// The address of a replica that has ended may be another one's by now. Without TLS only the status shows that.
+fn check_sender(status: Value, cluster: &str, replica: u8) -> Result<Value, String> {
+    match (status["cluster"].as_str(), status["replica"].as_u64()) {
+        (Some(other), _) if other != cluster => {
+            Err(format!("it is a replica of another cluster: {other:.32}, and not {cluster}"))
+        }
+        (Some(_), Some(number)) if number == u64::from(replica) => Ok(status),
+        (Some(_), Some(number)) => Err(format!("replica {number} answers at its address")),
+        _ => Err("its answer is not the status of a replica".to_owned()),
     }
 }
 
@@ -163,3 +177,19 @@ const ANSWERED_WITHIN: Duration = Duration::from_millis(700);
 
 /// A status is some kilobytes; many shards make it more.
 const STATUS_BYTES_MAX: usize = 8 << 20;
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_the_replica_that_was_asked_counts_as_reached() {
+        let own = json!({"cluster": "c1", "replica": 1, "ready": true});
+        assert_eq!(check_sender(own.clone(), "c1", 1), Ok(own.clone()));
+        assert!(check_sender(own.clone(), "c1", 2).unwrap_err().contains("replica 1 answers"));
+        assert!(check_sender(own, "c2", 1).unwrap_err().contains("another cluster: c1, and not c2"));
+        assert!(check_sender(json!([]), "c1", 1).is_err());
+    }
+}

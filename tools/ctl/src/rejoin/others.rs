@@ -204,11 +204,16 @@ impl Stage {
             .filter_map(|of| Some(of.status.as_ref()?.slots.chosen))
             .max()
             .unwrap_or_default();
+        let witness = seen.replica(seen.seen_by).and_then(ReplicaSeen::current);
+        let is_connected =
+            seen.seen_by == replica || witness.is_some_and(|it| it.connected.contains(&replica));
         match own.state.as_str() {
             "quarantined" => Stage::Quarantined(own.quarantine.as_deref().unwrap_or("-").to_owned()),
             "rejoining" if own.slots.chosen == 0 => Stage::TakesOver,
             "rejoining" => Stage::Rejoins { chosen: own.slots.chosen, of },
             "recovering" => Stage::Starts,
+            // Until they are connected, the witness asks at the address of the process that has ended.
+            _ if !is_connected => Stage::NotReached,
             "leading" | "following" if own.ready => Stage::Back,
             _ => Stage::CatchesUp { published: own.slots.published, of },
         }
@@ -293,7 +298,8 @@ mod tests {
 
     fn seen(own: Value) -> ClusterStatus {
         let seen = json!({"seen_by": 0, "replicas": [
-            {"replica": 0, "reached": true, "status": {"state": "leading", "ready": true, "slots": {"chosen": 90}}}, own,
+            {"replica": 0, "reached": true, "status": {"state": "leading", "ready": true, "connected": [1], "slots": {"chosen": 90}}},
+            own,
         ]});
         serde_json::from_value(seen).expect("a cluster")
     }
@@ -323,6 +329,12 @@ mod tests {
             "nobody starts a second one"
         );
         assert_eq!(Stage::NotReached.after(Some(&Stage::Away)), Stage::Away);
+    }
+
+    #[test]
+    fn a_replica_is_not_back_until_the_witness_is_connected_to_it() {
+        let ready = json!({"replica": 2, "reached": true, "status": {"state": "following", "ready": true}});
+        assert_eq!(Stage::of(2, &seen(ready)), Stage::NotReached);
     }
 
     #[test]

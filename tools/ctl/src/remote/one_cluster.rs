@@ -84,7 +84,7 @@ impl Cluster {
         if known == cluster { Ok(()) } else { Err(Failure::PassedOver(of_another(cluster, known))) }
     }
 
-    /// A replica shows whatever answers at the addresses of its members. This marks those of another cluster as not
+    /// An older replica shows whatever answers at its members' addresses. This marks those of another cluster as not
     /// reached, in the document of `/v1/cluster`.
     pub(super) fn leave_strangers_out(&self, seen: &mut Value) -> Result<(), Failure> {
         let cluster_of = |replica: &Value| replica["status"]["cluster"].as_str().map(str::to_owned);
