@@ -274,9 +274,13 @@ fn a16_the_books_agree_with_a_plain_bookkeeper_under_kills_and_with_the_least_me
             let json = "content-type: application/json\r\n";
             for replica in 0..3 {
                 let engine = running.engine(replica);
-                // A replica that serves may not be ready yet, and then takes no order. So a caller repeats it.
+                // A replica takes no order until it is ready, nor while it starts again from a peer's checkpoint. So
+                // this repeats the order, as `assizectl purge` does.
                 wait_until(DEADLINE, || {
                     let ordered = ask_with(engine, "POST", "/v1/purge", json, r#"{"slot": 1}"#);
+                    if ordered.status == 503 {
+                        return None;
+                    }
                     assert!(ordered.status < 300, "{}", ordered.body);
                     let status = ask(engine, "GET", "/v1/status").json();
                     (status["slots"]["checkpoint"].as_u64() > Some(1)).then_some(())
