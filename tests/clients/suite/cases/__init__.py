@@ -23,6 +23,7 @@ LANES = [
         Case(retries.bad_body),
         Case(retries.sequence),
         Case(doubt.doubt_stays),
+        Case(doubt.stored_times),
         Case(doubt.own_key),
         Case(doubt.close),
         Case(expiry.clock_off),

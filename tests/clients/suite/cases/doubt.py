@@ -55,6 +55,17 @@ def _require_rest_unsent(trial: Trial, driver: Driver) -> None:
         has("an event of submit_all that was sent", endings[int(copy["event"]["deposit"]["amount"]) - 1], ending="unknown")
 
 
+def stored_times(trial: Trial) -> None:
+    """A client repeats the times of a stored event as they are written, with any zeros at their end."""
+    driver = trial.connect()
+    for fraction in ["", ".000000000", ".000001000", ".0010"]:
+        account = trial.account()
+        prepared = driver.prepare(deposit(account))
+        times = {name: f"{prepared[name][:19]}{fraction}Z" for name in ["since", "deadline"]}
+        applied(f"an event with {times}", driver.call("submit", prepared=prepared | times))
+        has("the event that was sent", trial.proxy.copies(account)[0], **times)
+
+
 def no_majority(trial: Trial) -> None:
     driver, other, account, cluster = trial.connect(), trial.connect(trial.other), trial.account(), trial.cluster
     applied("a deposit before", driver.submit(deposit(trial.account())))

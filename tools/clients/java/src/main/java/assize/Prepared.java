@@ -7,6 +7,7 @@ import java.io.Serializable;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.time.format.DateTimeParseException;
+import java.util.regex.Pattern;
 
 /**
  * An event or a transaction whose key, times and JSON are fixed. It never applies twice, however often and however
@@ -17,6 +18,7 @@ import java.time.format.DateTimeParseException;
 public final class Prepared implements Submission, Serializable {
     private static final long serialVersionUID = 1L;
     private static final byte[] KEY_MEMBER = "\"key\":".getBytes(StandardCharsets.UTF_8);
+    private static final Pattern TIME_IN_UTC = Pattern.compile("[-0-9]+T[:0-9]+(\\.[0-9]+)?Z");
 
     private final Stamp stamp;
     private final String key;
@@ -37,8 +39,7 @@ public final class Prepared implements Submission, Serializable {
     public static Prepared fromJson(String text) {
         JsonNode json = Json.parse(text);
         boolean isBare = (text(json, "cluster") + text(json, "since") + text(json, "deadline")).isEmpty();
-        var stamp = isBare ? Stamp.NONE
-            : new Stamp(Cursor.checkCluster(text(json, "cluster")), time(json, "since"), time(json, "deadline"));
+        var stamp = isBare ? Stamp.NONE : stamp(json);
         if (json.has("all") ? json.has("event") : !json.has("domain") || !json.has("event")) {
             throw new IllegalArgumentException("a prepared event needs either \"domain\" and \"event\", or \"all\"");
         }
@@ -104,6 +105,17 @@ public final class Prepared implements Submission, Serializable {
         Json.writeText(key, out);
         out.writeBytes(stamp.members);
         out.write(content, 1, content.length - 1);
+    }
+
+    private static Stamp stamp(JsonNode json) {
+        String cluster = Cursor.checkCluster(text(json, "cluster"));
+        return new Stamp(cluster, time(json, "since"), time(json, "deadline"), textInUtc(json, "since"), textInUtc(json, "deadline"));
+    }
+
+    /** Returns a time as it is written, unless it has a form that no client writes, such as one with an offset. */
+    private static String textInUtc(JsonNode json, String name) {
+        String written = text(json, name);
+        return TIME_IN_UTC.matcher(written).matches() ? written : time(json, name).toString();
     }
 
     private static String text(JsonNode json, String name) {

@@ -19,10 +19,15 @@ final class Stamp implements Serializable {
     final byte[] members;
 
     Stamp(String cluster, Instant since, Instant deadline) {
+        this(cluster, since, deadline, Objects.toString(since, ""), Objects.toString(deadline, ""));
+    }
+
+    /** Keeps the texts of a stored event, so that a retry repeats them. An {@link Instant} drops zeros at the end. */
+    Stamp(String cluster, Instant since, Instant deadline, String sinceText, String deadlineText) {
         this.cluster = cluster;
         this.since = since;
         this.deadline = deadline;
-        String text = ",\"since\":\"" + Objects.toString(since, "") + "\",\"deadline\":\"" + Objects.toString(deadline, "") + "\",";
+        String text = ",\"since\":\"" + sinceText + "\",\"deadline\":\"" + deadlineText + "\",";
         this.members = text.getBytes(StandardCharsets.UTF_8);
     }
 }

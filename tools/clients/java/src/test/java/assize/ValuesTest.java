@@ -27,6 +27,18 @@ class ValuesTest {
     }
 
     @ParameterizedTest
+    @ValueSource(strings = {".000000000Z", ".315744000Z", ".5Z"})
+    void aStoredTimeKeepsItsDigits(String end) {
+        String stored = PREPARED.replace(".000000001Z", end).replace("01:00:00Z", "01:00:00" + end);
+        assertEquals(stored, Prepared.fromJson(stored).toJson());
+    }
+
+    @Test
+    void aStoredTimeWithAnOffsetBecomesUtc() {
+        assertEquals(PREPARED, Prepared.fromJson(PREPARED.replace("01:00:00Z", "02:00:00+01:00")).toJson());
+    }
+
+    @ParameterizedTest
     @ValueSource(strings = {"plain", "a\\b", "a\nb", "\u00e9", "\ud83d\ude00"})
     void aKeySurvivesItsJson(String key) {
         var stamp = new Stamp(FakeReplica.CLUSTER, Instant.EPOCH, Instant.EPOCH);
