@@ -26,7 +26,7 @@ pub(crate) struct Queries {
     new: VecDeque<Query>,
     /// Those that have missed something.
     waiting: Vec<Query>,
-    /// So many more runs may come before the next slot, so that queries cannot keep events out.
+    /// So many more small runs may come before the next slot, so that queries cannot keep events out.
     allowance: usize,
     answers: VecDeque<ReadAnswer>,
     draft: Draft,
@@ -92,7 +92,6 @@ impl Queries {
             Some(at) => self.waiting.remove(at),
             None => self.new.pop_front().expect("a query is ready"),
         };
-        self.allowance = self.allowance.saturating_sub(1);
         if let Some(answer) = query.run(moment, &mut self.draft, entities) {
             // No digest covers a query, so it must not show a record that has decayed (G19).
             if query.known.verify_used(entities) {
@@ -107,7 +106,9 @@ impl Queries {
             query.known.pin_used(entities);
             self.waiting.push(query);
         }
-        RUN_WORK + self.draft.used().len()
+        let work = RUN_WORK + self.draft.used().len();
+        self.allowance = self.allowance.saturating_sub(work.div_ceil(SMALL_RUN_WORK));
+        work
     }
 
     pub(crate) fn poll_answer(&mut self) -> Option<ReadAnswer> {
@@ -173,3 +174,5 @@ impl Query {
 
 const RUNS_BETWEEN_SLOTS_MAX: u64 = 64;
 const EVENTS_FOR_A_RUN: u64 = 16;
+/// A run with more work counts as several.
+const SMALL_RUN_WORK: usize = 64;

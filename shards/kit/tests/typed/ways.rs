@@ -328,6 +328,35 @@ fn a6_x12_a_query_counts_as_work_by_the_entities_that_it_uses() {
     assert_eq!((answer.token, answer.slot), (9, Slot(1)));
 }
 
+#[test]
+fn a6_fewer_large_queries_than_small_ones_go_before_the_next_slot() {
+    for (bins, expected) in [(3, 3), (100, 2), (250, 1)] {
+        let mut world = World::new(Way::Holds);
+        world.holds = false;
+        let first = world.bins_at(0).remove(0);
+        let fill =
+            |number| (number, Request::One(draft::<Shelves>(json!({"fill": {"first": first, "bins": 1}}))));
+        world.submit((0..32).map(fill).collect());
+        world.run();
+        world.submit(vec![fill(32)]);
+        let query = draft::<Shelves>(json!({"count": {"first": first, "bins": bins}}));
+        let named = ReadEntity { index: 0, domain: query.domain, entity: first_entity::<Shelves>(&query) };
+        let home = &mut world.replica.shards[0];
+        for token in 0..5 {
+            home.handle_query(
+                &ReadRequest { token, entities: vec![named] },
+                encoded(&query, EventKey(1), DEADLINE),
+                DEADLINE,
+            );
+        }
+        home.handle_chosen(world.log[1].ordered.clone(), world.log[1].stripe(0), false);
+        home.run();
+
+        let slots: Vec<Slot> = std::iter::from_fn(|| home.poll_read()).map(|answer| answer.slot).collect();
+        assert_eq!(slots, [vec![Slot(1); expected], vec![Slot(2); 5 - expected]].concat(), "{bins} bins");
+    }
+}
+
 /// The states that the piece of one event has, without pages.
 fn changed_cards(piece: &[u8]) -> Vec<Value> {
     let changes = Piece::parse(piece).unwrap().0.changes;
