@@ -38,6 +38,12 @@ pub struct Sums {
     pub posted: u128,
 }
 
+/// Both sums of an account.
+pub(crate) struct Sides {
+    pub(crate) debits: Sums,
+    pub(crate) credits: Sums,
+}
+
 #[derive(Data, Clone, Copy, PartialEq)]
 pub enum Limit {
     None,
@@ -116,6 +122,10 @@ impl Account {
             && new.at.is_none_or(|at| at == self.opened)
             && self.reference == new.reference
             && self.user_data == new.user_data
+    }
+
+    pub(crate) fn sides(&self) -> Sides {
+        Sides { debits: self.debits, credits: self.credits }
     }
 
     /// What is pending counts against a limit, and never for it.

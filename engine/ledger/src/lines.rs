@@ -5,10 +5,10 @@
 
 use assize_typed::*;
 
-use crate::accounts::{Account, Sums, books_of};
+use crate::accounts::{Account, Sides, Sums, books_of};
 use crate::refusal::Refusal;
 use crate::transfers::Transfer;
-use crate::{Reference, chart, totals};
+use crate::{Currency, Reference, Totals, chart, totals};
 
 /// One line of an account's statement.
 #[derive(Entity)]
@@ -68,46 +68,53 @@ pub(crate) struct Movement<'a> {
     pub(crate) reference: Option<Reference>,
 }
 
+/// What a line has found in its account, and what it has made of it.
+struct Booked {
+    currency: Currency,
+    was_live: bool,
+    was_settled: Time,
+    is_closed: bool,
+    overflows: bool,
+    is_within_limit: bool,
+    before: Sides,
+    after: Sides,
+}
+
 /// Changes both accounts and their currency's totals, and adds the two lines.
 pub(crate) fn book(tx: &mut Tx, movement: &Movement) -> Result<(), Refusal> {
-    let debit = tx.find(movement.transfer.debit).ok_or(Refusal::DebitNotFound)?;
-    let credit = tx.find(movement.transfer.credit).ok_or(Refusal::CreditNotFound)?;
+    // A refusal undoes the lines. So the checks can come behind them, and each account is read only once.
+    let debit = add_line(tx, movement, Side::Debit)?;
+    let credit = add_line(tx, movement, Side::Credit)?;
     // A caller's mistakes come first, because the refusals behind them use up the transfer's id.
     require(debit.currency == credit.currency, Refusal::OtherCurrency)?;
     if let Some(at) = movement.at {
         require(at <= tx.now(), Refusal::DateInFuture)?;
-        require(!debit.is_live && !credit.is_live, Refusal::AccountIsLive)?;
+        require(!debit.was_live && !credit.was_live, Refusal::AccountIsLive)?;
         chart::require_unlocked(tx, books_of(movement.id), at)?;
-        require(at >= debit.settled.max(credit.settled), Refusal::DateOutOfOrder)?;
+        require(at >= debit.was_settled.max(credit.was_settled), Refusal::DateOutOfOrder)?;
     }
     // A closed account still gets its reservations back.
     if !matches!(movement.kind, LineKind::Void | LineKind::Expiry) {
-        require(debit.closed.is_none(), Refusal::DebitClosed)?;
-        require(credit.closed.is_none(), Refusal::CreditClosed)?;
+        require(!debit.is_closed, Refusal::DebitClosed)?;
+        require(!credit.is_closed, Refusal::CreditClosed)?;
     }
-    let debit_after = add_line(tx, movement, Side::Debit)?;
-    let credit_after = add_line(tx, movement, Side::Credit)?;
-    require(debit_after.is_within_limit(), Refusal::ExceedsLimit)?;
-    require(credit_after.is_within_limit(), Refusal::CreditExceedsLimit)?;
-    totals::follow(tx, books_of(movement.id), [&debit, &credit], [&debit_after, &credit_after])
+    require(!debit.overflows && !credit.overflows, Refusal::Overflow)?;
+    require(debit.is_within_limit, Refusal::ExceedsLimit)?;
+    require(credit.is_within_limit, Refusal::CreditExceedsLimit)?;
+    let totals = Totals::id(books_of(movement.id), debit.currency);
+    totals::follow(tx, totals, [&debit.before, &credit.before], [&debit.after, &credit.after])
 }
 
-/// Returns the account as the line leaves it.
-fn add_line(tx: &mut Tx, movement: &Movement, side: Side) -> Result<Account, Refusal> {
-    let (id, other) = match side {
-        Side::Debit => (movement.transfer.debit, movement.transfer.credit),
-        Side::Credit => (movement.transfer.credit, movement.transfer.debit),
+fn add_line(tx: &mut Tx, movement: &Movement, side: Side) -> Result<Booked, Refusal> {
+    let (id, other, not_found) = match side {
+        Side::Debit => (movement.transfer.debit, movement.transfer.credit, Refusal::DebitNotFound),
+        Side::Credit => (movement.transfer.credit, movement.transfer.debit, Refusal::CreditNotFound),
     };
     let at = movement.at.unwrap_or(tx.now());
-    let account = tx.try_update(id, |account| {
-        let sums = if side == Side::Debit { &mut account.debits } else { &mut account.credits };
-        *sums = movement.applied_to(*sums).ok_or(Refusal::Overflow)?;
-        account.balance = account.credits.posted.checked_signed_diff(account.debits.posted);
-        account.lines += 1;
-        account.settled = at;
-        account.is_live |= movement.at.is_none();
-        Ok(())
-    })?;
+    let mut booked = None;
+    let account = tx.update(id, |account| booked = Some(movement.change(account, side, at)));
+    let booked = booked.ok_or(not_found)?;
+    let account = account?;
     let line = Line {
         account: id,
         at,
@@ -124,10 +131,32 @@ fn add_line(tx: &mut Tx, movement: &Movement, side: Side) -> Result<Account, Ref
         balance: account.balance,
     };
     tx.create(Line::id(books_of(id), account.number, account.lines), line)?;
-    Ok(account)
+    Ok(booked)
 }
 
 impl Movement<'_> {
+    fn change(&self, account: &mut Account, side: Side, at: Time) -> Booked {
+        let Account { currency, is_live: was_live, settled: was_settled, .. } = *account;
+        let before = account.sides();
+        let sums = if side == Side::Debit { &mut account.debits } else { &mut account.credits };
+        let applied = self.applied_to(*sums);
+        *sums = applied.unwrap_or(*sums);
+        account.balance = account.credits.posted.checked_signed_diff(account.debits.posted);
+        account.lines += 1;
+        account.settled = at;
+        account.is_live |= self.at.is_none();
+        Booked {
+            currency,
+            was_live,
+            was_settled,
+            is_closed: account.closed.is_some(),
+            overflows: applied.is_none(),
+            is_within_limit: account.is_within_limit(),
+            before,
+            after: account.sides(),
+        }
+    }
+
     /// `None` unless pending and posted fit 128 bits together. So no later post can overflow an account.
     fn applied_to(&self, Sums { pending, posted }: Sums) -> Option<Sums> {
         let reserved = self.transfer.amount;

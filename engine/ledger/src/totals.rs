@@ -5,7 +5,7 @@
 use assize_typed::*;
 
 use crate::Currency;
-use crate::accounts::Account;
+use crate::accounts::Sides;
 use crate::refusal::Refusal;
 
 /// The balances of a currency always sum to zero, so `debit_balances` equals `credit_balances`. So do the pending sums.
@@ -34,11 +34,11 @@ pub(crate) fn count_account(tx: &mut Tx, books: u16, currency: Currency) -> Resu
 /// The two accounts of a transfer have changed.
 pub(crate) fn follow(
     tx: &mut Tx,
-    books: u16,
-    before: [&Account; 2],
-    after: [&Account; 2],
+    id: Id<Totals>,
+    before: [&Sides; 2],
+    after: [&Sides; 2],
 ) -> Result<(), Refusal> {
-    let totals = tx.try_update(Totals::id(books, before[0].currency), |totals| {
+    let totals = tx.try_update(id, |totals| {
         for account in before {
             totals.take_out(account);
         }
@@ -54,14 +54,14 @@ pub(crate) fn follow(
 }
 
 impl Totals {
-    fn take_out(&mut self, Account { debits, credits, .. }: &Account) {
+    fn take_out(&mut self, Sides { debits, credits }: &Sides) {
         self.debit_balances -= debits.posted.saturating_sub(credits.posted);
         self.credit_balances -= credits.posted.saturating_sub(debits.posted);
         self.pending_debits -= debits.pending;
         self.pending_credits -= credits.pending;
     }
 
-    fn put_in(&mut self, Account { debits, credits, .. }: &Account) -> Option<()> {
+    fn put_in(&mut self, Sides { debits, credits }: &Sides) -> Option<()> {
         self.debit_balances =
             self.debit_balances.checked_add(debits.posted.saturating_sub(credits.posted))?;
         self.credit_balances =
