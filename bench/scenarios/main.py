@@ -26,7 +26,7 @@ from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
     *(loads.rates, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak, flood.flood),
-    *(state.recovery, state.aged, state.large, state.merge, state.members, sweep.sweep),
+    *(state.recovery, state.aged, state.large, state.cold, state.merge, state.members, sweep.sweep),
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
     *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),

@@ -67,6 +67,15 @@ def fill(cluster: Replicas, items: int, keys: int) -> Figures:
     return figures
 
 
+def cold(run: Round, *, items: int = 4_000_000, rate: int = 5000) -> Cases:
+    """A start at the worst moment, where nearly each event reads the disk: in batches, and one by one at --rate."""
+    memory = 'memory = { keys = "16MiB", entities = "80MiB" }'
+    with run.cluster(1, memory, agreed=f"--warden-capacity 20000000 --entity-capacity {2 * items}") as cluster:
+        fill(cluster, items, 0)
+        for name, options in {"batches": FILLING, "one by one": f"{SAME_ITEMS} --rate {rate} --connections 16"}.items():
+            yield f"start: {name}", start_at_worst_moment(cluster, cluster.start_load(f"{options} --accounts {items} --seconds 900"))
+
+
 def recovery(run: Round, *, events: int = 10_000_000, shards: int = 1, cores: int = 1) -> Cases:
     """A start after kill -9: from the log alone, and with a checkpoint each 256 MiB."""
     for side, log in {"log": NO_CHECKPOINT, "checkpoint": 'log.checkpoint_bytes = "256MiB"'}.items():
@@ -107,8 +116,9 @@ def large(run: Round, *, items: int = 20_000_000, keys: int = 64_000_000, second
         yield "batches: uniform", measure(FILLING)
         yield "batches: Zipf 0.99", measure(f"{FILLING} --skew 0.99")
         yield "10,000/s: uniform", measure(single)
-        cluster.changes.append("memory.prewarm = false")
         yield "after kill -9 at 10,000/s", restart(cluster, within)
+        cluster.changes.append("memory.prewarm = false")
+        restart(cluster, within)
         yield "10,000/s: no pre-warming", measure(single)
         yield "batches: no pre-warming", measure(FILLING)
         taken = cluster.metric(0, "checkpoints_taken_total")
