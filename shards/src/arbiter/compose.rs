@@ -20,7 +20,7 @@ use super::rules::Rules;
 use super::sheet::{Decision, Step};
 use super::transaction::HeadOutcome;
 use super::unrun;
-use crate::prefetch::{AHEAD, prefetch, prefetch_behind, prefetch_stream};
+use crate::prefetch::{AHEAD, prefetch, prefetch_behind, prefetch_spare, prefetch_stream};
 use crate::{DuplicateResponse, Outcomes, Published};
 
 /// Composes one stripe at a time, in steps.
@@ -65,10 +65,8 @@ impl Composer {
         self.touched.reserve(events * self.last_sizes.touched);
         self.tags.clear();
         self.digested.begin(&plan.stripe, rules, events * self.last_sizes.piece);
-        if let Way::Borrows(borrowing) = &mut plan.way
-            && borrowing.is_in_order()
-        {
-            core::mem::swap(&mut self.digested.bytes, borrowing.bytes_mut());
+        if let Some(bytes) = bytes_in_order(&mut plan.way) {
+            core::mem::swap(&mut self.digested.bytes, bytes);
         }
     }
 
@@ -92,7 +90,7 @@ impl Composer {
             self.add_ran(step, piece, books);
         }
         // Pieces that lie in order must stay where they are.
-        let is_in_order = matches!(&plan.way, Way::Borrows(borrowing) if borrowing.is_in_order());
+        let is_in_order = bytes_in_order(&mut plan.way).is_some();
         self.end_step(
             &steps[from as usize..through as usize],
             books.script.bytes,
@@ -105,6 +103,11 @@ impl Composer {
     #[inline(always)]
     fn fetch_piece(&mut self, way: &Way, index: usize) -> PieceAt {
         match way {
+            Way::Travels(travel) if travel.is_in_order() => {
+                let (piece, _) = travel.piece(index);
+                prefetch_behind(&self.digested.bytes, piece.from as usize..piece.end());
+                piece
+            }
             Way::Travels(travel) => {
                 let (piece, buffer) = travel.piece(index);
                 // The pieces of each parcel lie in their order.
@@ -193,7 +196,8 @@ impl Composer {
             self.touched.resize(self.touched.len().max(self.tags.len()), 0);
             self.touched.extend_from_slice(&self.tags);
         }
-        let average = |bytes: usize| bytes / stripe.events.max(1) as usize + 1;
+        // A buffer that is a little too small would be copied into one of twice its size.
+        let average = |bytes: usize| (bytes + bytes / 32) / stripe.events.max(1) as usize + 1;
         self.last_sizes = EventSizes {
             outcome: average(self.outcomes.bytes().len()),
             piece: average(self.digested.bytes.len()),
@@ -227,6 +231,15 @@ impl Composer {
     }
 }
 
+/// The buffer of a stripe whose pieces lie as the digest needs them.
+fn bytes_in_order(way: &mut Way) -> Option<&mut Vec<u8>> {
+    match way {
+        Way::Borrows(borrowing) if borrowing.is_in_order() => Some(borrowing.bytes_mut()),
+        Way::Travels(travel) => travel.bytes_in_order(),
+        _ => None,
+    }
+}
+
 /// Asks for the first lines of the piece of a later event, if there is one.
 #[inline(always)]
 fn prefetch_piece(pieces: &[PieceAt], index: usize, buffer: &[u8]) {
@@ -240,5 +253,6 @@ fn prefetch_piece(pieces: &[PieceAt], index: usize, buffer: &[u8]) {
 
 /// Appends what the outcome stream gets about an event's entities.
 fn write_touched(detail: Detail, first: Option<EntityId>, changes: &[u8], out: &mut Vec<u8>) {
+    prefetch_spare(out, if detail == Detail::States { changes.len() } else { 0 });
     Touched::encode(first, (detail == Detail::States).then(|| read_changes(changes)), out);
 }

@@ -11,9 +11,10 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cell::RefCell;
+use core::hint::cold_path;
 
 use assize_domain::reach::{Loaded, MISSES_MAX, Source};
-use assize_wire::{EntityId, Position, Slot};
+use assize_wire::{DomainId, EntityId, Position, Slot};
 
 use super::rules::{Logic, Rules};
 use super::stock::Records;
@@ -55,6 +56,8 @@ pub(super) struct Known {
     unconfirmed: Vec<(Name, u64)>,
     /// Entities that the rules have said they will use. They are fetched together, before the next load.
     expected: Vec<Name>,
+    /// A run has used a record that was not a recent one.
+    has_surprise: bool,
 }
 
 struct KnownState {
@@ -101,7 +104,12 @@ impl Known {
             let KnownState { state, loaded, is_history } = copy;
             store(
                 name,
-                NewState { state: state.as_deref(), loaded: *loaded, is_history: *is_history, unchanged: 0 },
+                NewState {
+                    state: state.as_deref(),
+                    loaded: *loaded,
+                    is_history: *is_history,
+                    appended: None,
+                },
                 slot,
                 entities,
             );
@@ -116,6 +124,7 @@ impl Known {
         }
     }
 
+    #[cold]
     #[inline(never)]
     fn fetch_all_expected(&mut self, entities: &mut Entities) {
         entities.prefetch_all(&self.expected);
@@ -199,8 +208,8 @@ pub(super) struct NewState<'a> {
     pub(super) loaded: Loaded,
     /// If the entity is new, it may go to history (G24).
     pub(super) is_history: bool,
-    /// So many of its first bytes are the state that was loaded.
-    pub(super) unchanged: usize,
+    /// The event has only added these bytes. If the ground has shown it the page, `state` may lack the others (A28).
+    pub(super) appended: Option<&'a [u8]>,
 }
 
 /// Where one run finds its states.
@@ -210,6 +219,10 @@ pub(super) struct Ground<'a> {
     /// A bit for each home that runs the event.
     span: u64,
     has_room: bool,
+    /// No other home runs the event, and no earlier member of its transaction has changed anything.
+    has_only_records: bool,
+    /// Nobody needs the whole of a page that the event appends to (A28).
+    shows_pages: bool,
     /// A domain loads through a shared reference.
     states: RefCell<GroundStates<'a>>,
 }
@@ -220,6 +233,28 @@ struct GroundStates<'a> {
 }
 
 impl GroundStates<'_> {
+    /// Lets `look` see the state of an entity that exists and has a recent record. Returns that record.
+    #[inline(always)]
+    fn show_recent(&mut self, name: &Name, look: impl FnOnce(&[u8])) -> Option<u32> {
+        let is_cache = self.entities.cache.is_on;
+        let (record, state) = self.entities.load_recent(name)?;
+        look(state.get()?);
+        if is_cache {
+            self.known.used.push(record);
+        }
+        Some(record)
+    }
+
+    /// Looks for a record in the index, and makes it a recent one.
+    #[inline(never)]
+    fn find(&mut self, domain: DomainId, entity: EntityId) -> Option<u32> {
+        let name = Name::new(domain, entity);
+        let record = self.entities.find_hashed(&name, self.entities.hash(&name))?;
+        self.entities.note_recent(&name, record);
+        self.known.has_surprise = true;
+        Some(record)
+    }
+
     /// Appends the state of this record. `None` while it is loading.
     #[inline(always)]
     fn load(&mut self, record: Option<u32>, has_room: bool, out: &mut Vec<u8>) -> Option<Loaded> {
@@ -247,8 +282,30 @@ impl<'a> Ground<'a> {
         records: &'a mut Records<'_>,
         known: &'a mut Known,
     ) -> Ground<'a> {
+        let has_only_records = span.is_power_of_two() && known.changed.is_empty();
         let states = RefCell::new(GroundStates { entities: records.entities, known });
-        Ground { rules, logic, span, has_room: records.has_room, states }
+        Ground {
+            rules,
+            logic,
+            span,
+            has_room: records.has_room,
+            has_only_records,
+            shows_pages: false,
+            states,
+        }
+    }
+
+    /// The same for an event whose changes go there.
+    #[inline(always)]
+    pub(super) fn storing_in(mut self, target: Target) -> Ground<'a> {
+        self.shows_pages =
+            self.has_only_records && matches!(target, Target::Records(_)) && self.rules.witness.is_none();
+        self
+    }
+
+    /// Whether a run has used a record that nobody had announced, since this was last asked.
+    pub(super) fn take_surprise(&self) -> bool {
+        core::mem::take(&mut self.states.borrow_mut().known.has_surprise)
     }
 
     /// Whether other homes run the event, too.
@@ -272,14 +329,46 @@ impl<'a> Ground<'a> {
         }
     }
 
-    /// The event has changed an entity.
+    /// The event has changed these entities.
     #[inline(always)]
-    pub(super) fn change(&self, name: &Name, new: NewState<'_>, target: Target) {
+    pub(super) fn change<'s>(&self, changes: impl Iterator<Item = (Name, NewState<'s>)>, target: Target) {
         let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         match target {
-            Target::Records(slot) => store(name, new, slot, entities),
-            Target::Copies => known.keep_change(*name, new),
+            Target::Records(slot) => store_all(changes, slot, entities),
+            Target::Copies => changes.for_each(|(name, new)| known.keep_change(name, new)),
         }
+    }
+
+    /// The same as [`Source::load`] for any event.
+    #[inline(never)]
+    fn load_anywhere(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        if let Some(copy) = self.states.borrow().known.changed.get(&Name::new(self.logic.id, entity)) {
+            return Some(copy.load(out));
+        }
+        self.load_committed(entity, out)
+    }
+
+    /// The same as [`Source::load_committed`] where only this home runs the event.
+    #[inline(always)]
+    fn load_own(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
+        let states = &mut *self.states.borrow_mut();
+        states.known.fetch_expected(states.entities);
+        let name = Name::new(self.logic.id, entity);
+        if states.entities.has_records_like(&name) {
+            if let Some(token) = states.show_recent(&name, |state| out.extend_from_slice(state)) {
+                return Some(Loaded { is_present: true, has_room: self.has_room, token });
+            }
+            cold_path();
+            if let Some(record) = states.find(self.logic.id, entity) {
+                return states.load(Some(record), self.has_room, out);
+            }
+        }
+        if states.entities.cache.is_on {
+            let hash = states.entities.hash(&name);
+            states.entities.runs.prefetch(&name, hash);
+            states.known.unconfirmed.push((name, hash));
+        }
+        states.load(None, self.has_room, out)
     }
 
     /// The same as [`Source::load_committed`] where other homes run the event, too. They get only what is sure.
@@ -311,27 +400,24 @@ impl<'a> Ground<'a> {
 
 impl Source for Ground<'_> {
     fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
-        if let Some(copy) = self.states.borrow().known.changed.get(&Name::new(self.logic.id, entity)) {
-            return Some(copy.load(out));
-        }
-        self.load_committed(entity, out)
+        if self.has_only_records { self.load_own(entity, out) } else { self.load_anywhere(entity, out) }
     }
 
-    #[inline(always)]
     fn load_committed(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
-        if self.is_shared() {
-            return self.load_shared(entity, out);
+        if self.is_shared() { self.load_shared(entity, out) } else { self.load_own(entity, out) }
+    }
+
+    fn show(&self, page: EntityId, look: &mut dyn FnMut(&[u8])) -> Option<Loaded> {
+        if !self.shows_pages {
+            return None;
         }
         let states = &mut *self.states.borrow_mut();
-        states.known.fetch_expected(states.entities);
-        let name = Name::new(self.logic.id, entity);
-        let hash = states.entities.hash(&name);
-        let record = states.entities.find_hashed(&name, hash);
-        if record.is_none() && states.entities.cache.is_on {
-            states.entities.runs.prefetch(&name, hash);
-            states.known.unconfirmed.push((name, hash));
-        }
-        states.load(record, self.has_room, out)
+        let name = Name::new(self.logic.id, page);
+        let token = states.show_recent(&name, &mut *look).or_else(|| {
+            states.find(self.logic.id, page)?;
+            states.show_recent(&name, look)
+        })?;
+        Some(Loaded { is_present: true, has_room: self.has_room, token })
     }
 
     fn confirm_absent(&self) -> bool {
@@ -368,6 +454,13 @@ impl Source for Ground<'_> {
     }
 }
 
+#[inline(never)]
+fn store_all<'s>(changes: impl Iterator<Item = (Name, NewState<'s>)>, slot: Slot, entities: &mut Entities) {
+    for (name, new) in changes {
+        store(&name, new, slot, entities);
+    }
+}
+
 /// Stores a change, if this is the entity's home.
 #[inline(always)]
 fn store(name: &Name, new: NewState<'_>, slot: Slot, entities: &mut Entities) {
@@ -376,7 +469,10 @@ fn store(name: &Name, new: NewState<'_>, slot: Slot, entities: &mut Entities) {
         (NO_RECORD, Some(state)) => entities.create(name, state, new.is_history, slot),
         (record, state) => {
             entities.acquire(record, slot);
-            entities.store_behind(record, state, new.unchanged);
+            match new.appended {
+                Some(bytes) => entities.append(record, bytes),
+                None => entities.store_any(record, state),
+            }
             if state.is_none() {
                 entities.tidy(record);
             }

@@ -24,6 +24,7 @@ use super::stock::Records;
 use super::stripe::{Script, shards_in};
 use crate::exchange::{Exchange, Outbox};
 use crate::lsm::memtable::Entities;
+use crate::prefetch::{prefetch_behind, prefetch_stream};
 
 /// What a home keeps between the steps of its held turns.
 #[derive(Default)]
@@ -138,7 +139,9 @@ impl<'a> HeldRunner<'a> {
         {
             return Some(piece);
         }
-        let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, &mut self.turn.known);
+        self.turn.reacher.lookahead.advance(step.uses(), self.script.names, self.records.entities);
+        let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, &mut self.turn.known)
+            .storing_in(target);
         let engine = self.script.versions.engine();
         let event = HeldEvent { task, names: &self.script.names[step.uses()], ground, engine, dictated };
         self.turn.reacher.run(&event, target, &mut self.evaluator, out)
@@ -239,10 +242,12 @@ impl Runner for HeldRunner<'_> {
 impl Host for HeldRunner<'_> {
     fn prepare(&mut self, at: usize) {
         self.at = at;
+        let offset = self.script.steps[at].offset as usize;
+        prefetch_behind(self.script.bytes, offset..offset + USUAL_EVENT_BYTES);
+        prefetch_stream(self.script.steps, at);
         if self.other_homes() != 0 {
             self.turn.hand_out_shares(self.position());
         }
-        self.turn.reacher.lookahead.advance(at, &self.script, self.records.entities);
     }
 
     fn after_run(&mut self, _: usize) -> usize {
@@ -266,3 +271,5 @@ const TRIES_MAX: usize = 128;
 
 /// So many tries take about as long as a read.
 const TRIES_IN_VAIN_MAX: usize = 8;
+
+const USUAL_EVENT_BYTES: usize = 128;

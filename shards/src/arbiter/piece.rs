@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 
 use assize_wire::annex::Change;
 use assize_wire::canary::{self, Canary};
-use assize_wire::large::{push_state, take_state};
+use assize_wire::large::{push_state_behind, take_state};
 use assize_wire::limits::padded;
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome, Status};
 use assize_wire::{EngineVersion, EntityId, Speaks};
@@ -120,10 +120,10 @@ impl<'a> PieceWriter<'a> {
     #[inline(always)]
     fn write(&mut self, name: &Name, flags: u8, bytes: &[u8]) {
         self.changes += 1;
-        self.out.extend_from_slice(&name.domain().0.to_le_bytes());
-        self.out.extend_from_slice(&name.id().0.to_le_bytes());
-        self.out.push(flags);
-        push_state(bytes, self.out);
+        let mut head = [flags; CHANGE_HEAD_BYTES];
+        head[..2].copy_from_slice(&name.domain().0.to_le_bytes());
+        head[2..18].copy_from_slice(&name.id().0.to_le_bytes());
+        push_state_behind(head, bytes, self.out);
     }
 
     /// The event has left an entity in this state, which comes with the bytes behind it.

@@ -71,7 +71,9 @@ impl Reacher {
             event.ground.expect_all(event.names);
             return None;
         };
-        self.lookahead.learn(&self.named, &mut self.draft);
+        if event.ground.take_surprise() {
+            self.lookahead.learn(&self.named, &mut self.draft);
+        }
         Some(self.store_and_write(event, ended, target, out))
     }
 
@@ -141,22 +143,35 @@ impl Reacher {
         // What a rejected event changes is its note. That stays, although the event ends its transaction (A16).
         let is_note = status == Status::Rejected && !canary::armed(Canary::NoteUndone);
         let target = if is_note { Target::Records(task.slot) } else { target };
+        let domain = task.event.domain();
+        // No earlier version reads a run of history.
+        let has_history = event.engine >= EngineVersion::V9;
+        let (_, changes) = self.draft.result();
+        let new_state = move |change| {
+            let Change { entity, state, loaded, is_history, .. } = change;
+            let is_history = is_history && has_history;
+            (Name::new(domain, entity), NewState { state, loaded, is_history, appended: change.appended() })
+        };
+        ground.change(changes.map(new_state), target);
+        self.write_piece(task, ended, out)
+    }
+
+    #[inline(never)]
+    fn write_piece(&mut self, task: &Task<'_>, (status, reason): Ended, out: &mut Vec<u8>) -> PieceAt {
+        let domain = task.event.domain();
         let pages_digest = self.draft.pages_digest();
         let (response, changes) = self.draft.result();
         let mut piece = PieceWriter::begin(&task.outcome(status, reason, response), out);
-        for Change { entity, state, loaded, is_page, is_history, unchanged } in changes {
-            let name = Name::new(task.event.domain(), entity);
-            match state {
-                _ if is_page && pages_digest.is_some() => {}
-                Some(page) if unchanged > 0 => piece.appended(&name, &page[unchanged..]),
-                _ => piece.change_exactly(&name, state, is_page),
+        for change in changes {
+            let name = Name::new(domain, change.entity);
+            match change.appended() {
+                _ if change.is_page && pages_digest.is_some() => {}
+                Some(bytes) => piece.appended(&name, bytes),
+                None => piece.change_exactly(&name, change.state, change.is_page),
             }
-            // No earlier version reads a run of history.
-            let is_history = is_history && event.engine >= EngineVersion::V9;
-            ground.change(&name, NewState { state, loaded, is_history, unchanged }, target);
         }
         if let Some(digest) = pages_digest {
-            piece.change_exactly(&Name::new(task.event.domain(), digest), None, true);
+            piece.change_exactly(&Name::new(domain, digest), None, true);
         }
         let piece = piece.finish();
         prefetch_spare(out, piece.bytes.into());
@@ -206,8 +221,8 @@ impl Stock for PreloadedStock<'_, '_> {
 
     fn store(&mut self, place: u32, state: State<'_>) {
         let loaded = self.preloaded.states[place as usize].loaded;
-        let new = NewState { state: state.get(), loaded, is_history: false, unchanged: 0 };
-        self.event.ground.change(&self.event.names[place as usize], new, self.target);
+        let new = NewState { state: state.get(), loaded, is_history: false, appended: None };
+        self.event.ground.change(core::iter::once((self.event.names[place as usize], new)), self.target);
     }
 
     fn has_room(&self, place: u32) -> bool {

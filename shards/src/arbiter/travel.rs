@@ -10,7 +10,8 @@
 //! Invariants:
 //! * `away` counts the parcels that are not here, and each of those is at a home of the mask;
 //! * only a stripe that holds its turns has several rounds;
-//! * when no parcel is away, each dealt event that runs has its piece, within the bytes of one home's parcel.
+//! * when no parcel is away, each dealt event that runs has its piece, within the bytes of one home's parcel, unless
+//!   the Composer has taken those.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -20,7 +21,7 @@ use assize_wire::ShardId;
 
 use super::carriers::{Decided, Serial};
 use super::parcel::{Needs, Parcel};
-use super::piece::PieceAt;
+use super::piece::{PieceAt, write_preamble};
 use super::rules::Rules;
 use super::sheet::{Sheet, Step};
 use super::stripe::{ChosenStripe, shards_in};
@@ -41,6 +42,8 @@ pub(super) struct Travel {
     dealt: usize,
     /// A home has answered that it takes no new entities in this slot (D5).
     lacks_room: bool,
+    /// This home runs every event. Its parcel's bytes begin with the preamble, so they are those of the digest.
+    only_home: Option<usize>,
 }
 
 #[derive(Default)]
@@ -85,6 +88,7 @@ impl Travel {
         self.pieces.resize(sheet.steps.len(), ReturnedPiece::NONE);
         self.holds = sheet.reaches;
         self.lacks_room = false;
+        self.only_home = None;
         if is_serial {
             self.round = Round::Probe;
             self.dealt = 0;
@@ -92,6 +96,11 @@ impl Travel {
         }
         self.round = Round::Final;
         let homes = self.deal(rules, sheet, 0..sheet.steps.len());
+        let lowest = homes.trailing_zeros() as usize;
+        if homes.is_power_of_two() && self.parcel(lowest).steps.len() == sheet.steps.len() {
+            self.only_home = Some(lowest);
+            write_preamble(stripe, rules, &mut self.parcel(lowest).results.bytes);
+        }
         self.send(stripe, homes, outbox);
     }
 
@@ -199,6 +208,16 @@ impl Travel {
         self.away == 0 && matches!(self.round, Round::Final)
     }
 
+    /// Whether the bytes of one parcel are those of the digest as they lie.
+    pub(super) fn is_in_order(&self) -> bool {
+        self.only_home.is_some()
+    }
+
+    /// Those bytes, which the Composer takes.
+    pub(super) fn bytes_in_order(&mut self) -> Option<&mut Vec<u8>> {
+        self.only_home.map(|home| &mut self.parcel(home).results.bytes)
+    }
+
     /// Where the piece of an event lies that has run, and the buffer that has it.
     #[inline(always)]
     pub(super) fn piece(&self, index: usize) -> (PieceAt, &[u8]) {
@@ -218,7 +237,8 @@ impl Travel {
         if self.away == 0 {
             for step in steps[..self.dealt].iter().filter(|step| step.runs()) {
                 let (at, bytes) = self.piece(step.index.into());
-                assert!(at.is_written() && at.end() <= bytes.len(), "X16: {step:?} has the piece {at:?}");
+                let is_within = self.is_in_order() || at.end() <= bytes.len();
+                assert!(at.is_written() && is_within, "X16: {step:?} has the piece {at:?}");
             }
         }
     }

@@ -10,70 +10,78 @@ use crate::sink::Sink;
 impl Data for u128 {
     const SHAPE: &'static Shape = &Shape::Number(BYTES, false);
 
-    #[inline]
+    #[inline(always)]
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<u128> {
         if !reader.is_compact {
             return reader.array().map(u128::from_le_bytes);
         }
         let length = usize::from(reader.byte()?);
-        let mask = MASKS.get(length)?;
-        let whole = reader.rest().first_chunk();
+        if length == 0 {
+            return Some(0);
+        }
+        let word = reader.rest().first_chunk();
         let bytes = reader.take(length).filter(|bytes| reader.is_trusted || bytes.last() != Some(&0))?;
-        Some(whole.map_or_else(|| from_bytes(bytes), |whole| u128::from_le_bytes(*whole) & mask))
+        match (word, MASKS.get(length)) {
+            (Some(word), Some(mask)) => Some((u64::from_le_bytes(*word) & mask).into()),
+            _ => (length <= BYTES).then(|| from_bytes(bytes)),
+        }
     }
 
-    #[inline]
+    #[inline(always)]
     fn write(&self, writer: &mut Writer<impl Sink>) {
-        if !writer.is_compact {
-            return writer.bytes(&self.to_le_bytes());
+        match *self {
+            _ if !writer.is_compact => writer.bytes(&self.to_le_bytes()),
+            0 => writer.bytes(&[0]),
+            // It shares one word with its count.
+            number @ ..0x100_0000_0000_0000 => {
+                let length = u64::from((number as u64 | 1).ilog2()) / 8 + 1;
+                writer.padded(&((number as u64) << 8 | length).to_le_bytes(), 1 + length as usize);
+            }
+            number => {
+                let counted = counted(number);
+                writer.bytes(&counted[..=usize::from(counted[0]).min(BYTES)]);
+            }
         }
-        let length = match u64::try_from(*self) {
-            Ok(low) => bytes_of(low),
-            Err(_) => size_of::<u64>() + bytes_of((*self >> u64::BITS) as u64),
-        };
-        writer.bytes(&[length as u8]);
-        writer.padded(&self.to_le_bytes(), length);
     }
 }
 
 impl Data for i128 {
     const SHAPE: &'static Shape = &Shape::Number(BYTES, true);
 
-    #[inline]
+    #[inline(always)]
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<i128> {
         let stored = u128::read(reader)?;
         let number = if reader.is_compact { stored >> 1 ^ (stored & 1).wrapping_neg() } else { stored };
         Some(number.cast_signed())
     }
 
-    #[inline]
+    #[inline(always)]
     fn write(&self, writer: &mut Writer<impl Sink>) {
         let stored = if writer.is_compact { *self << 1 ^ *self >> (i128::BITS - 1) } else { *self };
         stored.cast_unsigned().write(writer);
     }
 }
 
-#[inline(always)]
-fn bytes_of(word: u64) -> usize {
-    size_of::<u64>() - word.leading_zeros() as usize / 8
+#[cold]
+fn counted(number: u128) -> [u8; 1 + BYTES] {
+    let mut bytes = [(number.ilog2() / 8 + 1) as u8; 1 + BYTES];
+    bytes[1..].copy_from_slice(&number.to_le_bytes());
+    bytes
 }
 
-#[inline]
+#[cold]
+#[inline(never)]
 fn from_bytes(bytes: &[u8]) -> u128 {
-    match *bytes {
-        [] => 0,
-        [only] => only.into(),
-        _ => bytes.iter().rfold(0, |number, byte| number << 8 | u128::from(*byte)),
-    }
+    bytes.iter().rfold(0, |number, byte| number << 8 | u128::from(*byte))
 }
 
 const BYTES: usize = size_of::<u128>();
 
 /// By their number, the mask of the lowest bytes.
-const MASKS: &[u128] = &{
-    let mut masks = [0; BYTES + 1];
+const MASKS: &[u64] = &{
+    let mut masks = [0; size_of::<u64>() + 1];
     let mut length = 1;
-    while length <= BYTES {
+    while length < masks.len() {
         masks[length] = masks[length - 1] << 8 | 0xff;
         length += 1;
     }

@@ -135,6 +135,21 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
         self.is_done().then_some(value)
     }
 
+    /// Reads a large value in a function of its own. That gets a copy of the reader, so this one can stay in registers.
+    #[inline(always)]
+    fn apart<T: Data>(&mut self) -> Option<T> {
+        #[inline(never)]
+        fn read<'a, T: Data>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<T> {
+            T::read(reader)
+        }
+        core::hint::cold_path();
+        let mut copy = Reader { note: self.note.take(), ..*self };
+        let value = read(&mut copy);
+        self.rest = copy.rest;
+        self.note = copy.note;
+        value
+    }
+
     /// What heard of the ids, if all the bytes were read.
     #[inline(always)]
     pub(crate) fn finish(self) -> Option<N> {
@@ -203,9 +218,7 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
     /// The bytes of the key that is an id of this kind, behind its name or zero.
     #[inline(always)]
     pub(crate) fn key<K: Data>(&mut self, kind: &Kind) -> Option<(EntityId, &'a [u8])> {
-        let mut fields: StoredReader<'a> = Reader::stored(self.rest);
-        K::read(&mut fields)?;
-        self.take_key(kind, self.rest.len() - fields.rest.len())
+        self.take_key(kind, length_of::<K>(self.rest)?)
     }
 
     /// The same for a key that is known to have this length.
@@ -256,6 +269,14 @@ impl<'a, N: Note<'a>> Reader<'a, N> {
             Some(_) => None,
         }
     }
+}
+
+/// Of the value at the front of these bytes.
+#[inline]
+fn length_of<T: Data>(bytes: &[u8]) -> Option<usize> {
+    let mut reader = Reader::stored(bytes);
+    T::read(&mut reader)?;
+    Some(bytes.len() - reader.rest.len())
 }
 
 #[inline(never)]
@@ -448,10 +469,15 @@ impl<T: Data> Data for Option<T> {
 
     #[inline]
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Option<T>> {
-        if bool::read(reader)? { T::read(reader).map(Some) } else { Some(None) }
+        match reader.byte()? {
+            0 => Some(None),
+            1 if const { size_of::<T>() <= 16 } => T::read(reader).map(Some),
+            1 => reader.apart().map(Some),
+            _ => None,
+        }
     }
 
-    #[inline]
+    #[inline(always)]
     fn write(&self, writer: &mut Writer<impl Sink>) {
         self.is_some().write(writer);
         if let Some(value) = self {

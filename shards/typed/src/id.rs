@@ -81,7 +81,7 @@ impl<T: Entity> Id<T> {
         Id(EntityId(0), key, PhantomData)
     }
 
-    #[inline]
+    #[inline(always)]
     fn read_key<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Id<T>> {
         let from_key = reader.rest();
         let (entity, key) = reader.key::<T::Key>(&T::KIND)?;

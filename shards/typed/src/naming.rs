@@ -4,7 +4,7 @@
 //! So both ask for an *outline*, in which a long key with a partition has a number in place of its hash (A26).
 
 use assize_domain::reach::LongKeyNote;
-use assize_domain::{EVENT_ENTITIES_MAX, Entities, EntityId};
+use assize_domain::{EVENT_ENTITIES_MAX, Entities, EntityId, text_id};
 
 use crate::data::{Note, Reader};
 use crate::domain::Rules;
@@ -32,7 +32,7 @@ impl<L: Rules> Typed<L> {
 struct Namer<'a, 'n> {
     entities: &'a mut Entities,
     outline: Option<&'a mut LongKeyNote<'n>>,
-    /// The distinct keys that an outline has numbered.
+    /// By its place in the list, the key of each stand-in.
     keys: [Option<&'a [u8]>; EVENT_ENTITIES_MAX],
     has_too_many: bool,
 }
@@ -48,17 +48,23 @@ impl<'a> Namer<'a, '_> {
         }
     }
 
-    /// Adds the stand-in for a long key. Equal keys get equal numbers. One too many gets any, as the list is full then.
+    /// Adds the stand-in for a long key, unless the list has it. Its number is its place.
     #[inline(never)]
     fn add_stand_in(&mut self, tag: u8, partition: u32, key: &'a [u8]) {
-        let number = self.keys.iter().position(|known| known.is_none_or(|known| known == key)).unwrap_or(0);
-        self.keys[number] = Some(key);
-        let place = self.entities.as_slice().len();
-        self.add(key::inline(tag, partition, &[number as u8]));
-        if self.entities.as_slice().len() > place
-            && let Some(note) = &mut self.outline
+        let named = self.entities.as_slice();
+        let place = named.len();
+        // Keys mostly differ in their last byte, which spares a call.
+        let is_same = |known: &[u8]| known.last() == key.last() && known == key;
+        if place >= EVENT_ENTITIES_MAX {
+            self.has_too_many = true;
+        } else if !(0..place)
+            .any(|at| text_id::tag_of(named[at]) == tag && self.keys[at].is_some_and(is_same))
         {
-            note(place, key);
+            self.keys[place] = Some(key);
+            self.entities.push(key::inline(tag, partition, &[place as u8]));
+            if let Some(note) = &mut self.outline {
+                note(place, key);
+            }
         }
     }
 }

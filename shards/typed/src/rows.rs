@@ -5,7 +5,7 @@ use core::cell::RefCell;
 use core::num::NonZeroU16;
 
 use assize_domain::EntityId;
-use assize_domain::reach::{Opened, View};
+use assize_domain::reach::{Opened, OutOfReach, View};
 
 use crate::data::{Reader, append_state};
 use crate::entity::{MISFIT, split_state};
@@ -23,6 +23,17 @@ pub(crate) struct Rows<'a> {
     pub(crate) version: u16,
     /// Those of the rejections that the rules have made. They may return any one of these, or none.
     pub(crate) responses: RefCell<Vec<Vec<u8>>>,
+}
+
+/// What lies under the name of an id.
+enum Sought<'a> {
+    Found(Found<'a>),
+    Absent(Opened<'a>),
+    /// An entity whose key has the same hash.
+    Another,
+    /// The run cannot count any more.
+    Unknown,
+    OutOfReach,
 }
 
 /// An entity that exists.
@@ -68,32 +79,38 @@ impl<'a> Rows<'a> {
     }
 
     #[track_caller]
-    #[inline(always)]
-    fn entity<T: Entity>(&self, id: &Id<T>) -> EntityId {
-        self.check_kind::<T>();
-        let entity: EntityId = id.name();
-        assert!(
-            self.view.may_use(entity),
-            "the rules used {id:?}: the event needs that id, or `#[reach]` and an id of its partition"
-        );
-        entity
-    }
-
-    #[track_caller]
     pub(crate) fn existed<T: Entity>(&self, id: Id<T>) -> bool {
-        self.view.existed(self.entity(&id))
+        self.check_kind::<T>();
+        let entity = id.name();
+        if !self.view.may_use(entity) {
+            out_of_reach(&id);
+        }
+        self.view.existed(entity)
     }
 
-    /// Another key with the same hash is not this one.
-    #[track_caller]
+    /// All kinds share this code, so that an event's way fits the processor's cache of instructions.
     #[inline(never)]
+    fn open(&self, entity: EntityId, key: &[u8]) -> Sought<'a> {
+        let opened = match self.view.try_open(entity) {
+            Ok(Some(opened)) => opened,
+            Ok(None) => return Sought::Unknown,
+            Err(OutOfReach) => return Sought::OutOfReach,
+        };
+        let Some(state) = opened.state() else { return Sought::Absent(opened) };
+        let (head, _) = split_state(entity, &state).expect(MISFIT);
+        let is_own = key.is_empty() || head.is_empty() || head[1..] == *key;
+        if is_own { Sought::Found(Found { opened, head_bytes: head.len() }) } else { Sought::Another }
+    }
+
+    #[track_caller]
+    #[inline]
     fn look_up<T: Entity>(&self, id: &Id<T>) -> Option<Found<'a>> {
-        let entity = self.entity(id);
-        let opened = self.view.open(entity)?;
-        let state = opened.state()?;
-        let head = if T::KIND.text_bytes() > 0 { split_state(entity, &state).expect(MISFIT).0 } else { &[] };
-        let is_own = T::KIND.key.is_none() || head.is_empty() || head[1..] == *id.1;
-        is_own.then_some(Found { opened, head_bytes: head.len() })
+        self.check_kind::<T>();
+        match self.open(id.name(), &id.1) {
+            Sought::Found(found) => Some(found),
+            Sought::OutOfReach => out_of_reach(id),
+            _ => None,
+        }
     }
 
     #[track_caller]
@@ -105,18 +122,21 @@ impl<'a> Rows<'a> {
     #[track_caller]
     #[inline(never)]
     pub(crate) fn create<T: Entity, R>(&self, id: &Id<T>, state: &T) -> Result<(), R> {
-        let entity: EntityId = self.entity(id);
-        let opened = self.view.open(entity);
-        if opened.is_some_and(|opened| opened.state().is_some()) {
-            return Err(self.find(*id).map_or(OwnReason::WrongId, |_| OwnReason::Exists).rejection());
-        }
+        self.check_kind::<T>();
+        let entity = id.name();
+        let opened = match self.open(entity, &id.1) {
+            Sought::Absent(opened) => Some(opened),
+            Sought::Unknown => None,
+            Sought::OutOfReach => out_of_reach(id),
+            Sought::Found(_) | Sought::Another => return Err(self.why_taken(id).rejection()),
+        };
         let text: &[u8] = match self.texts.iter().find(|(named, _)| *named == entity) {
             Some((_, text)) => text,
             None if T::KIND.key.is_some() || is_well_formed(&T::KIND, entity) => &id.1,
             None => return Err(OwnReason::WrongId.rejection()),
         };
         if let Some(opened) = opened {
-            opened.set(0, |out| {
+            set(opened, 0, &|out| {
                 if is_long(entity) {
                     out.push(text.len() as u8);
                     out.extend_from_slice(text);
@@ -133,6 +153,11 @@ impl<'a> Rows<'a> {
         Ok(())
     }
 
+    #[cold]
+    fn why_taken<T: Entity>(&self, id: &Id<T>) -> OwnReason {
+        self.find(*id).map_or(OwnReason::WrongId, |_| OwnReason::Exists)
+    }
+
     #[track_caller]
     #[inline]
     pub(crate) fn update<T: Entity, R>(
@@ -142,11 +167,13 @@ impl<'a> Rows<'a> {
     ) -> Result<T, R> {
         let found = self.look_up(&id).ok_or(OwnReason::NotFound.rejection())?;
         let mut state: T = found.read();
-        let mut before = IndexedState::EMPTY;
-        let mut after = IndexedState::EMPTY;
-        let fits = state.write_indexed(&mut before);
+        let mut indexed = IndexedState::EMPTY;
+        let fits = state.write_indexed(&mut indexed);
+        let middle = indexed.len();
         change(&mut state)?;
-        if T::INDEXES.is_empty() || fits && state.write_indexed(&mut after) && *before == *after {
+        if T::INDEXES.is_empty()
+            || fits && state.write_indexed(&mut indexed) && indexed[..middle] == indexed[middle..]
+        {
             self.replace(found, &state);
         } else {
             self.replace_in_indexes(&id, found, &state);
@@ -157,7 +184,7 @@ impl<'a> Rows<'a> {
     /// Stores a state that has the same entries as the one before.
     #[inline(never)]
     fn replace<T: Entity>(&self, found: Found<'_>, state: &T) {
-        found.opened.set(found.head_bytes, |out| append_fields(state, self.version, out));
+        set(found.opened, found.head_bytes, &|out| append_fields(state, self.version, out));
         // Released logs count a step for each of the reads that this has spared (A5).
         if !T::INDEXES.is_empty() {
             found.opened.again();
@@ -170,7 +197,7 @@ impl<'a> Rows<'a> {
     #[inline(never)]
     fn replace_in_indexes<T: Entity>(&self, id: &Id<T>, found: Found<'_>, state: &T) {
         let old: Option<T> = found.read_again();
-        found.opened.set(found.head_bytes, |out| append_fields(state, self.version, out));
+        set(found.opened, found.head_bytes, &|out| append_fields(state, self.version, out));
         let stored = self.as_stored(id);
         index::keep(self.view, self.version, id, [old.as_ref(), stored.as_ref().or(Some(state))]);
     }
@@ -192,4 +219,16 @@ impl<'a> Rows<'a> {
 #[inline(never)]
 fn append_fields<T: Entity>(state: &T, version: u16, out: &mut Vec<u8>) {
     append_state(&T::KIND, state, version, out);
+}
+
+/// All kinds share this code, too.
+#[inline(never)]
+fn set(opened: Opened<'_>, kept: usize, write: &dyn Fn(&mut Vec<u8>)) {
+    opened.set(kept, write);
+}
+
+#[cold]
+#[track_caller]
+fn out_of_reach<T: Entity>(id: &Id<T>) -> ! {
+    panic!("the rules used {id:?}: the event needs that id, or `#[reach]` and an id of its partition")
 }

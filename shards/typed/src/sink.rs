@@ -35,12 +35,22 @@ impl Sink for Room<'_> {
 
     #[inline(always)]
     fn put_padded(&mut self, padded: &[u8], length: usize) {
-        if padded.len() > self.0.len().min(WIDE_BYTES) {
+        if padded.len() > WIDE_BYTES {
             return self.put(&padded[..length]);
         }
-        self.0[..padded.len()].copy_from_slice(padded);
+        match self.0.get_mut(..padded.len()) {
+            Some(room) => room.copy_from_slice(padded),
+            None => copy_exactly(&padded[..length], self.0),
+        }
         self.0 = &mut core::mem::take(&mut self.0)[length..];
     }
+}
+
+/// The compiler would join this with the copy of a fixed width, into one call of `memcpy`.
+#[cold]
+#[inline(never)]
+fn copy_exactly(bytes: &[u8], room: &mut [u8]) {
+    room[..bytes.len()].copy_from_slice(bytes);
 }
 
 /// The first `length` of these bytes, and then zeros.
@@ -52,12 +62,18 @@ pub(crate) fn padded<const N: usize>(bytes: &[u8], length: usize) -> [u8; N] {
     }
     let mask = &MASKS[MASKED_BYTES - length..][..width];
     let mut all = [0; N];
-    for at in 0..width {
+    let (words, _) = all[..width].as_chunks_mut();
+    for (at, word) in words.iter_mut().enumerate() {
+        let word_of = |bytes: &[u8]| u64::from_le_bytes(bytes[..width].as_chunks().0[at]);
+        *word = (word_of(bytes) & word_of(mask)).to_le_bytes();
+    }
+    for at in size_of_val(words)..width {
         all[at] = bytes[at] & mask[at];
     }
     all
 }
 
+#[cold]
 #[inline(never)]
 fn padded_slowly<const N: usize>(bytes: &[u8]) -> [u8; N] {
     let mut all = [0; N];

@@ -153,7 +153,12 @@ impl<'a> Validator<'a> {
                 Some(Reached { response_bytes, changed_bytes: own.scope(event.payload()).changed_bytes });
         }
         let named: &[EntityId] = self.entities.as_slice();
-        named.iter().for_each(|entity| reach.homes |= 1 << self.homes.of(&self.routing, *entity).0);
+        let is_only_shard = self.routing.shards == 1;
+        if is_only_shard {
+            reach.homes = 1;
+        } else {
+            named.iter().for_each(|entity| reach.homes |= 1 << self.homes.of(&self.routing, *entity).0);
+        }
         // A later version may be in force by the time that it runs.
         let versions =
             self.domains.iter().filter(|it| it.id() == in_force.id() && it.version() >= in_force.version());
@@ -163,7 +168,7 @@ impl<'a> Validator<'a> {
             let width = if is_scan { SCAN_WIDTH } else { width_of(later, scope.changed_bytes) };
             self.widest.entities = self.widest.entities.max(width);
             self.widest.has_scan |= is_scan;
-            if scope.is_everywhere(&self.homes, named) {
+            if !is_only_shard && scope.is_everywhere(&self.homes, named) {
                 reach.homes = u64::MAX >> (64 - self.routing.shards);
             }
         }

@@ -10,9 +10,9 @@ mod rows;
 mod view;
 
 pub use assize_wire::large::{LARGE_RESPONSE_BYTES_MAX, LARGE_STATE_BYTES_MAX, QUERY_RESPONSE_BYTES_MAX};
-pub use draft::{Draft, Ended};
+pub use draft::{Draft, Ended, UsedPage};
 pub use excess::{Excess, Limit};
-pub use view::{Opened, Savepoint, View};
+pub use view::{Opened, OutOfReach, Savepoint, View};
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -176,8 +176,20 @@ pub struct Change<'a> {
     pub is_page: bool,
     /// See [`View::mark_history`].
     pub is_history: bool,
-    /// If the run has only appended to this page: the bytes that it had before. Otherwise 0.
+    /// The run has only appended to this page. If its source has [shown](Source::show) it, `state` may have only the
+    /// new bytes.
+    pub is_append: bool,
+    /// So many bytes of `state` stand before that append. Otherwise 0.
     pub unchanged: usize,
+}
+
+impl<'a> Change<'a> {
+    /// The new bytes of a page that the run has only appended to.
+    #[inline(always)]
+    #[must_use]
+    pub fn appended(&self) -> Option<&'a [u8]> {
+        self.state.filter(|_| self.is_append).map(|state| &state[self.unchanged..])
+    }
 }
 
 /// A changed entity or page with both its states. `None` is absent.
@@ -259,6 +271,12 @@ pub trait Source {
     /// The same without what earlier members of the event's transaction have changed.
     fn load_committed(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
         self.load(entity, out)
+    }
+
+    /// Lets `look` see a page where it lies, if it exists and is at hand. A source that does so must take a change that
+    /// has only the appended bytes (A28).
+    fn show(&self, _page: EntityId, _look: &mut dyn FnMut(&[u8])) -> Option<Loaded> {
+        None
     }
 
     /// A source may call an entity absent before it is sure, so that it need not wait for memory. It makes sure here,

@@ -133,7 +133,7 @@ impl Entities {
     /// Loads entities that nobody waits for yet, after all others (G11).
     pub(crate) fn warm(&mut self, names: &[Name]) {
         let before: usize = self.cache.wanted.len();
-        names.iter().for_each(|name| self.prefetch_name(name));
+        names.iter().for_each(|name| _ = self.prefetch_name(name));
         names.iter().for_each(|name| _ = self.reach(name));
         let new: usize = self.cache.wanted.len() - before;
         self.cache.wanted.rotate_left(new);

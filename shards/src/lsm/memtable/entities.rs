@@ -20,13 +20,14 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 use super::cache::{Cache, Note};
 use super::growth::{Growth, first_positions};
 use super::overflow::{Overflow, number_in};
+use super::recent::Recent;
 use super::saving::Saving;
 use super::sum::RunningSum;
 use crate::Name;
 use crate::budget::Budget;
 use crate::index::{Glance, Index};
 use crate::lsm::runs::{Order, Row, Runs};
-use crate::prefetch::{AHEAD, prefetch, prefetch_lines};
+use crate::prefetch::{AHEAD, prefetch};
 use crate::state::{ABSENT, State};
 
 /// The records.
@@ -36,6 +37,7 @@ pub(crate) struct Entities {
     pub(crate) overflow: Overflow,
     pub(super) index: Index,
     pub(super) growth: Growth,
+    recent: Recent,
     /// That of the runs, so that a range of hashes is a range of the index, too.
     order: Order,
     pub(crate) cache: Cache,
@@ -70,6 +72,7 @@ impl Entities {
             overflow: Overflow::default(),
             index: Index::new(first_positions(records)),
             growth: Growth::default(),
+            recent: Recent::new(),
             order,
             cache: Cache::of(limit, capacity),
             runs: Runs::new(order, budget.grain),
@@ -120,20 +123,20 @@ impl Entities {
         }
     }
 
-    /// Announces a look-up.
+    /// Announces a look-up, and returns the hash of the name.
     #[inline(always)]
-    pub(crate) fn prefetch_name(&self, name: &Name) {
+    pub(crate) fn prefetch_name(&self, name: &Name) -> u64 {
         let hash = self.hash(name);
         self.index.prefetch(hash);
         if let Some((old, _)) = &self.growth.old {
             old.prefetch(hash);
         }
+        hash
     }
 
     /// Probably the record of an entity, once its look-up was announced; else any number.
     #[inline(always)]
-    pub(crate) fn guess(&self, name: &Name) -> u32 {
-        let hash = self.hash(name);
+    pub(crate) fn guess(&self, hash: u64) -> u32 {
         match &self.growth.old {
             None => self.index.guess(hash),
             Some((old, _)) => self.guess_in_both(old, hash),
@@ -146,42 +149,69 @@ impl Entities {
         self.index.find(hash, |_| true).or_else(|| old.find(hash, |_| true)).unwrap_or(NOBODY)
     }
 
-    /// Once a record was announced: announces its look-up, and where its state lies.
+    /// Once a record was announced: announces where its state lies, and makes it a recent one. Returns the place of a
+    /// state that lies outside it.
     #[inline(always)]
-    pub(crate) fn prefetch_place(&self, at: u32) {
-        if at < self.fresh {
-            let record: &[u8] = self.record(at);
-            self.prefetch_name(name_in(record));
-            // A change verifies a clean record first, and so does a query.
-            if record[FLAGS] & CLEAN != 0 {
-                prefetch(&self.cache.notes[at as usize]);
-            }
-            match record[MARK] {
-                LARGE => self.overflow.prefetch(&record[STATE..]),
-                _ => prefetch_lines(record.get(CACHE_LINE_BYTES..).unwrap_or_default()),
-            }
+    pub(crate) fn prefetch_place(&mut self, at: u32) -> Option<u32> {
+        if at >= self.fresh {
+            return None;
         }
+        let record = record_in(&self.chunks, self.stride, at);
+        self.recent.note(name_in(record).id(), at);
+        // A change verifies a clean record first, and so does a query.
+        if record[FLAGS] & CLEAN != 0 {
+            prefetch(&self.cache.notes[at as usize]);
+        }
+        if record[MARK] != LARGE {
+            for line in 1..5 {
+                let Some(byte) = record.get(line * CACHE_LINE_BYTES) else { break };
+                prefetch(byte);
+            }
+            return None;
+        }
+        self.overflow.prefetch(&record[STATE..]);
+        Some(number_in(&record[STATE..]))
     }
 
     /// After that: announces a state that lies outside its record.
     #[inline(always)]
     pub(crate) fn prefetch_state(&self, at: u32) {
         if at < self.fresh && self.record(at)[MARK] == LARGE {
-            prefetch_lines(self.overflow.get(&self.record(at)[STATE..]));
+            self.overflow.prefetch_state(number_in(&self.record(at)[STATE..]));
         }
     }
 
     /// Announces the use of these entities and their states. The misses of each stage overlap.
-    pub(crate) fn prefetch_all(&self, names: &[Name]) {
+    pub(crate) fn prefetch_all(&mut self, names: &[Name]) {
         for names in names.chunks(AHEAD) {
             let mut guesses = [NOBODY; AHEAD];
             for (guess, name) in guesses.iter_mut().zip(names) {
-                *guess = self.guess(name);
+                *guess = self.guess(self.hash(name));
                 self.prefetch_record(*guess);
             }
-            guesses[..names.len()].iter().for_each(|at| self.prefetch_place(*at));
+            guesses[..names.len()].iter().for_each(|at| _ = self.prefetch_place(*at));
             guesses[..names.len()].iter().for_each(|at| self.prefetch_state(*at));
         }
+    }
+
+    /// The record of an entity and what [`Entities::load_used`] gives, if it is a recent one.
+    #[inline(always)]
+    pub(crate) fn load_recent(&mut self, name: &Name) -> Option<(u32, State<'_>)> {
+        let at = Some(self.recent.guess(name.id())).filter(|at| *at < self.fresh)?;
+        let (head, bytes) = head_and_room(&mut self.chunks, self.stride, at);
+        if name_in(head) != name || head[FLAGS] & IN_USE == 0 {
+            return None;
+        }
+        if self.cache.is_on {
+            head[FLAGS] |= USED;
+        }
+        Some((at, resolved(State { mark: head[MARK], bytes }, &self.overflow)))
+    }
+
+    /// A rule has found this record through the index.
+    #[inline]
+    pub(crate) fn note_recent(&mut self, name: &Name, at: u32) {
+        self.recent.note(name.id(), at);
     }
 
     /// Tells `found` the record of each name in turn, a new one if it has none. A new one is absent, and goes with
@@ -269,15 +299,27 @@ impl Entities {
 
     /// Stores the state of an entity that was absent and had no record when the turn that holds this home looked.
     /// `is_history`: its author expects that it never changes (G24).
+    #[inline(always)]
     pub(crate) fn create(&mut self, name: &Name, state: &[u8], is_history: bool, slot: Slot) {
-        let hash = self.hash(name);
-        let found = self.find_hashed(name, hash);
+        let found = if self.has_records_like(name) { self.find(&{ *name }) } else { None };
         // The index of timers knows only records.
         if found.is_none() && is_history && self.cache.is_on && !self.is_watched(name) {
-            self.runs.append_history(name, hash, State::of(Some(state)));
+            self.runs.append_history(name, self.hash(name), State::of(Some(state)));
             self.present += 1;
-            return;
+        } else {
+            self.create_in_record(&{ *name }, found, state, is_history, slot);
         }
+    }
+
+    #[inline(never)]
+    fn create_in_record(
+        &mut self,
+        name: &Name,
+        found: Option<u32>,
+        state: &[u8],
+        is_history: bool,
+        slot: Slot,
+    ) {
         let at = found.unwrap_or_else(|| self.add_known_absent(name));
         // A filter may have come to match since, and a reader has asked for the entity. The runs would say "absent".
         if self.is_loading(at) {
@@ -354,8 +396,7 @@ impl Entities {
 
     /// Adds a record's row to the open batch, and returns the number of that.
     pub(super) fn give_row(&mut self, at: u32) -> u32 {
-        let from = at as usize % CHUNK_RECORDS * self.stride;
-        let record: &[u8] = &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride];
+        let record = record_in(&self.chunks, self.stride, at);
         self.runs.take(
             name_in(record),
             resolved(State { mark: record[MARK], bytes: &record[STATE..] }, &self.overflow),
@@ -369,8 +410,7 @@ impl Entities {
         is_of_checkpoint: bool,
         change: fn(&mut RunningSum, &Name, State<'_>),
     ) {
-        let from = at as usize % CHUNK_RECORDS * self.stride;
-        let record: &[u8] = &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride];
+        let record = record_in(&self.chunks, self.stride, at);
         let sum = self
             .saving
             .as_mut()
@@ -442,9 +482,7 @@ impl Entities {
     /// The same for a rule that uses it: the clock hand is to pass it once more (G12).
     #[inline(always)]
     pub(crate) fn load_used(&mut self, at: u32) -> State<'_> {
-        let from = at as usize % CHUNK_RECORDS * self.stride;
-        let record = &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride];
-        let (head, bytes) = record.split_first_chunk_mut::<STATE>().expect("a record has a head");
+        let (head, bytes) = head_and_room(&mut self.chunks, self.stride, at);
         if self.cache.is_on {
             head[FLAGS] |= USED;
         }
@@ -452,45 +490,55 @@ impl Entities {
     }
 
     /// Sets the state of any entity.
-    #[inline]
-    pub(crate) fn store_any(&mut self, at: u32, state: Option<&[u8]>) {
-        self.store_behind(at, state, 0);
-    }
-
-    /// The same for a state whose first `unchanged` bytes are the one that the entity has.
     #[inline(always)]
-    pub(crate) fn store_behind(&mut self, at: u32, state: Option<&[u8]>, unchanged: usize) {
-        if !state.is_some_and(|state| self.overwrite(at, state, unchanged)) {
+    pub(crate) fn store_any(&mut self, at: u32, state: Option<&[u8]>) {
+        if !state.is_some_and(|state| self.overwrite(at, state, false)) {
             self.replace(at, state);
         }
+    }
+
+    /// Adds bytes to the state of an entity that exists.
+    #[inline(always)]
+    pub(crate) fn append(&mut self, at: u32, bytes: &[u8]) {
+        if !self.overwrite(at, bytes, true) {
+            self.append_to_copy(at, bytes);
+        }
+    }
+
+    #[cold]
+    fn append_to_copy(&mut self, at: u32, bytes: &[u8]) {
+        let whole = [self.state(at).expect("A25: only a page that exists takes an append"), bytes].concat();
+        self.replace(at, Some(&whole));
     }
 
     /// The usual change of an entity that reaches: it has changed before, has no timer, and stays where it lies.
     /// Returns false, and does nothing, for any other.
     #[inline(always)]
-    fn overwrite(&mut self, at: u32, state: &[u8], unchanged: usize) -> bool {
-        let from = at as usize % CHUNK_RECORDS * self.stride;
-        let record = &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride];
-        let (head, room) = record.split_first_chunk_mut::<STATE>().expect("a record has a head");
+    fn overwrite(&mut self, at: u32, bytes: &[u8], is_append: bool) -> bool {
+        let (head, room) = head_and_room(&mut self.chunks, self.stride, at);
         let is_watched = self.watched[usize::from(head[TAG])] >> (head[TAG + 1] % 64) & 1 == 1;
         if head[FLAGS] & (IN_USE | CLEAN) != IN_USE || is_watched {
             return false;
         }
-        let before = match (head[MARK], room.get_mut(..state.len())) {
-            (LARGE, _) => match self.overflow.overwrite(number_in(room), state, unchanged) {
-                Some(before) => before,
+        let replaced = match head[MARK] {
+            LARGE => match self.overflow.overwrite(number_in(room), bytes, is_append) {
+                Some(replaced) => replaced,
                 None => return false,
             },
-            (..LARGE, Some(room)) => {
-                room.copy_from_slice(state);
-                core::mem::replace(&mut head[MARK], state.len() as u8).into()
+            length @ ..LARGE => {
+                let kept = if is_append { length.into() } else { 0 };
+                let Some(room) = room.get_mut(kept..kept + bytes.len()) else { return false };
+                head[MARK] = (kept + bytes.len()) as u8;
+                room.copy_from_slice(bytes);
+                usize::from(length) - kept
             }
             _ => return false,
         };
-        self.state_bytes = (self.state_bytes + state.len() as u64).saturating_sub(before as u64);
+        self.state_bytes = (self.state_bytes + bytes.len() as u64).saturating_sub(replaced as u64);
         true
     }
 
+    #[cold]
     #[inline(never)]
     fn replace(&mut self, at: u32, state: Option<&[u8]>) {
         if !self.is_changed(at) {
@@ -669,15 +717,33 @@ impl Entities {
 
     #[inline]
     pub(super) fn record(&self, at: u32) -> &[u8] {
-        let from = at as usize % CHUNK_RECORDS * self.stride;
-        &self.chunks[at as usize / CHUNK_RECORDS].as_bytes()[from..from + self.stride]
+        record_in(&self.chunks, self.stride, at)
     }
 
     #[inline]
     pub(super) fn record_mut(&mut self, at: u32) -> &mut [u8] {
-        let from = at as usize % CHUNK_RECORDS * self.stride;
-        &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[from..from + self.stride]
+        &mut self.chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[range_of(self.stride, at)]
     }
+}
+
+#[inline(always)]
+fn record_in(chunks: &[Box<[CacheLine]>], stride: usize, at: u32) -> &[u8] {
+    &chunks[at as usize / CHUNK_RECORDS].as_bytes()[range_of(stride, at)]
+}
+
+#[inline(always)]
+fn head_and_room(chunks: &mut [Box<[CacheLine]>], stride: usize, at: u32) -> (&mut [u8; STATE], &mut [u8]) {
+    let record = &mut chunks[at as usize / CHUNK_RECORDS].as_mut_bytes()[range_of(stride, at)];
+    record.split_first_chunk_mut().expect("a record has a head")
+}
+
+/// Where a record lies in its chunk.
+#[inline(always)]
+fn range_of(stride: usize, at: u32) -> core::ops::Range<usize> {
+    // This tells the compiler that no sum overflows, and that each record has a head.
+    let stride = STATE + usize::from((stride - STATE) as u16);
+    let from = at as usize % CHUNK_RECORDS * stride;
+    from..from + stride
 }
 
 /// What one entity takes, beside the index.

@@ -6,6 +6,7 @@ mod entities;
 mod growth;
 mod overflow;
 mod pool;
+mod recent;
 mod saving;
 mod sum;
 #[cfg(test)]

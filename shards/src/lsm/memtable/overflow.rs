@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::prefetch::prefetch_header;
+use crate::prefetch::{prefetch, prefetch_header, prefetch_lines};
 
 /// The allocator has size classes, so each state gets memory of its own.
 #[derive(Default)]
@@ -15,7 +15,7 @@ pub(crate) struct Overflow {
 
 impl Overflow {
     /// The state of a record that has these bytes in its place.
-    #[inline]
+    #[inline(always)]
     pub(super) fn get(&self, record: &[u8]) -> &[u8] {
         &self.states[number_in(record) as usize]
     }
@@ -23,6 +23,23 @@ impl Overflow {
     /// Announces a call of [`Overflow::get`].
     pub(super) fn prefetch(&self, record: &[u8]) {
         prefetch_header(&self.states[number_in(record) as usize]);
+    }
+
+    /// After that: announces the state at a place.
+    #[inline]
+    pub(crate) fn prefetch_state(&self, place: u32) {
+        prefetch_lines(&self.states[place as usize]);
+    }
+
+    /// The same for what an append needs of it: its last entry, and the room for the next. A full one is read whole.
+    #[inline]
+    pub(crate) fn prefetch_end(&mut self, place: u32) {
+        let state = &mut self.states[place as usize];
+        match state.spare_capacity_mut().get(USUAL_ENTRY_BYTES - 1) {
+            Some(next) => prefetch(next),
+            None => prefetch_lines(state),
+        }
+        state.get(state.len().saturating_sub(USUAL_ENTRY_BYTES)).into_iter().for_each(prefetch);
     }
 
     /// Stores a state in the place that a record has, or in a new one.
@@ -45,18 +62,20 @@ impl Overflow {
         at
     }
 
-    /// The same in the memory that a place has, if that suits the state. Returns the length of the state before.
+    /// The same in the memory that a place has, if that suits the state. Returns how many bytes it has replaced.
     #[inline(always)]
-    pub(super) fn overwrite(&mut self, place: u32, state: &[u8], unchanged: usize) -> Option<usize> {
-        let kept = &mut self.states[place as usize];
-        let before = kept.len();
-        let is_wasteful = kept.capacity() != KEPT_BYTES && kept.capacity() > 2 * state.len();
-        if state.len() > kept.capacity() || is_wasteful {
+    pub(super) fn overwrite(&mut self, place: u32, bytes: &[u8], is_append: bool) -> Option<usize> {
+        let state = &mut self.states[place as usize];
+        let kept = if is_append { state.len() } else { 0 };
+        let replaced = state.len() - kept;
+        let length = kept + bytes.len();
+        let is_wasteful = state.capacity() != KEPT_BYTES && state.capacity() > 2 * length;
+        if length > state.capacity() || is_wasteful {
             return None;
         }
-        kept.truncate(unchanged);
-        kept.extend_from_slice(&state[kept.len()..]);
-        Some(before)
+        state.truncate(kept);
+        state.extend_from_slice(bytes);
+        Some(replaced)
     }
 
     pub(super) fn release(&mut self, at: u32) {
@@ -74,6 +93,7 @@ pub(super) fn number_in(record: &[u8]) -> u32 {
     u32::from_le_bytes(*record.first_chunk().expect("the smallest record has room for a number"))
 }
 
+const USUAL_ENTRY_BYTES: usize = 32;
 const GRAIN_BYTES: usize = 64;
 /// A state that grows gets so much memory at once, and keeps it when it shrinks.
 /// The tail of an index grows to this again and again (A25).

@@ -148,8 +148,8 @@ impl Entities {
             };
             let later = |distance: u32| self.cache.changed.first_in(end.min(at + distance), end);
             later(24).inspect(|later| self.prefetch_record(*later));
-            later(12).inspect(|later| self.prefetch_place(*later));
             later(4).inspect(|later| self.prefetch_state(*later));
+            later(12).and_then(|later| self.prefetch_place(later));
             if self.is_wanted(at) {
                 self.save(at, &mut Vec::new());
             }

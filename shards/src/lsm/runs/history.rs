@@ -17,7 +17,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SumDigest;
 
 use super::history_batch::HistoryBatch;
-use super::history_filter::HistoryFilter;
+use super::history_filter::{HistoryFilter, PARTS, part_of, sections_of};
 use super::prints::{Print, SECTIONS};
 use super::range::Snapshot;
 use super::row::{Order, Row, Tags, sum_of};
@@ -60,10 +60,10 @@ pub(super) enum Writing {
 
 impl History {
     /// Adds the row of an entity that has none anywhere.
-    #[inline]
+    #[inline(always)]
     pub(super) fn append(&mut self, name: &Name, hash: u64, state: State<'_>, runs: &Snapshot) {
         if self.batches.len() == self.sealed {
-            self.batches.push_back(core::mem::take(&mut self.spare));
+            self.open_batch();
         }
         let print = Print::of(hash);
         let open = &mut self.batches[self.sealed];
@@ -75,8 +75,13 @@ impl History {
         self.appended += 1;
         self.tags.add(name);
         if !self.filter.add(print) {
-            self.refill_filter(print.section, runs);
+            self.refill_filter(part_of(print), runs);
         }
+    }
+
+    #[cold]
+    fn open_batch(&mut self) {
+        self.batches.push_back(core::mem::take(&mut self.spare));
     }
 
     /// A start has taken up these runs.
@@ -85,15 +90,17 @@ impl History {
             self.tags.join(run.shape.tags);
         }
         if !runs.of_history().is_empty() {
-            (0..SECTIONS).for_each(|section| self.refill_filter(section, runs));
+            (0..PARTS).for_each(|part| self.refill_filter(part, runs));
         }
     }
 
     #[cold]
-    fn refill_filter(&mut self, section: usize, runs: &Snapshot) {
-        let in_runs = runs.of_history().iter().map(|run| run.prints.of_section(section).len());
-        let count = in_runs.chain(self.batches.iter().map(|batch| batch.bits_of(section).count())).sum();
-        self.filter.refill(section, count, bits_of(section, &self.batches, runs));
+    fn refill_filter(&mut self, part: usize, runs: &Snapshot) {
+        let bits = |section| bits_of(section, &self.batches, runs);
+        let count = sections_of(part).map(|section| bits(section).count()).sum();
+        let all =
+            sections_of(part).flat_map(|section| bits(section).map(move |bits| Print { section, bits }));
+        self.filter.refill(part, count, all);
     }
 
     #[inline]
@@ -104,14 +111,17 @@ impl History {
     }
 
     /// False if the entity has no row in the batches and none in these runs of history.
-    #[inline]
+    #[inline(always)]
     pub(super) fn may_have(&self, name: &Name, hash: u64, runs: &Snapshot) -> bool {
-        self.passes_filter(name, hash)
-            && (self.unwritten_row(name, hash).is_some()
-                || runs.history_with(name, hash, runs.history).is_some())
+        self.passes_filter(name, hash) && self.has_print(name, hash, runs)
     }
 
-    #[inline]
+    #[inline(never)]
+    fn has_print(&self, name: &Name, hash: u64, runs: &Snapshot) -> bool {
+        self.unwritten_row(name, hash).is_some() || runs.history_with(name, hash, runs.history).is_some()
+    }
+
+    #[inline(always)]
     fn passes_filter(&self, name: &Name, hash: u64) -> bool {
         self.tags.has(name) && self.filter.may_have(Print::of(hash))
     }
@@ -254,7 +264,7 @@ impl History {
     /// A rehearsed fault: the filter forgets this hash.
     #[cfg(test)]
     pub(crate) fn spoil_filter(&mut self, hash: u64) {
-        self.filter.clear_line_of(Print::of(hash));
+        self.filter.clear_cell_of(Print::of(hash));
     }
 }
 

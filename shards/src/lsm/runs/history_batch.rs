@@ -49,7 +49,7 @@ impl HistoryBatch {
         HistoryBatch { chunks, sections, ..HistoryBatch::default() }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn push(&mut self, print: Print, name: &Name, state: State<'_>) {
         if self.chunks[..self.chunks_used]
             .last()
@@ -82,6 +82,7 @@ impl HistoryBatch {
         self.chunks_used += 1;
     }
 
+    #[inline(never)]
     fn list(&mut self) {
         for (section, _) in &self.unlisted {
             self.sections[*section].spare_capacity_mut().first().into_iter().for_each(prefetch);

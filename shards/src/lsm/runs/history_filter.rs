@@ -1,84 +1,136 @@
 //! One Bloom filter for all of a shard's history, so that a new entity costs one miss of the cache at any age (G25).
 //!
-//! It is made from fingerprints alone, and is never stored. Each section is a filter of its own, and is made anew when
-//! it is full.
+//! It is made from fingerprints alone, and is never stored. It has a *part* for every few sections. Each part is a
+//! filter of its own, and is made anew when it is full.
 
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::ops::Range;
 
-use super::filter::Line;
 use super::prints::{Print, SECTIONS};
 use crate::prefetch::prefetch;
 
-/// It has no sections until the first row comes.
+/// It has no parts until the first row comes.
 #[derive(Debug, Default)]
-pub(super) struct HistoryFilter(Vec<Section>);
+pub(super) struct HistoryFilter(Vec<Part>);
 
 #[derive(Debug, Default)]
-struct Section {
-    lines: Box<[Line]>,
+struct Part {
+    cells: Box<[Cell]>,
     /// Fingerprints that it still takes.
     room: usize,
 }
 
+/// A fingerprint has three bits in each word of one cell.
+#[derive(Clone, Copy, Debug, Default)]
+#[repr(align(16))]
+struct Cell([u64; 2]);
+
 impl HistoryFilter {
-    /// False if its section has no room.
-    #[inline]
+    /// False if its part has no room.
+    #[inline(always)]
     #[must_use]
     pub(super) fn add(&mut self, print: Print) -> bool {
-        let Some(section) = self.0.get_mut(print.section).filter(|section| section.room > 0) else {
+        let Some(part) = self.0.get_mut(part_of(print)).filter(|part| part.room > 0) else {
             return false;
         };
-        section.room -= 1;
-        section.add(print);
+        part.room -= 1;
+        part.add(print);
         true
     }
 
-    /// Makes a section anew from all its fingerprints.
-    pub(super) fn refill(&mut self, section: usize, count: usize, all: impl Iterator<Item = u32>) {
-        self.0.resize_with(SECTIONS, Section::default);
-        // Each section grows by another factor, from 1.5 to 2.5, so that they do not all fill at the same time.
-        let room = count / 2 + count * section / SECTIONS + LINE_ROWS;
-        let lines = vec![Line::default(); (count + room) / LINE_ROWS].into();
-        let mut new = Section { lines, room };
-        all.for_each(|bits| new.add(Print { section, bits }));
-        self.0[section] = new;
+    /// Makes a part anew from all its fingerprints.
+    pub(super) fn refill(&mut self, part: usize, count: usize, all: impl Iterator<Item = Print>) {
+        self.0.resize_with(PARTS, Part::default);
+        // Each part grows by another factor, from 1.5 to 2.5, so that they do not all fill at the same time.
+        let room = count / 2 + count * part / PARTS + 4 * CELL_ROWS;
+        let mut new = Part { cells: vec![Cell::default(); (count + room) / CELL_ROWS].into(), room };
+        all.for_each(|print| new.add(print));
+        self.0[part] = new;
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn prefetch(&self, print: Print) {
-        self.line_of(print).into_iter().for_each(prefetch);
+        self.cell_of(print).into_iter().for_each(prefetch);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn may_have(&self, print: Print) -> bool {
-        self.line_of(print).is_some_and(|line| line.has(&Line::of(print.bits.into())))
+        let Cell(bits) = Cell::of(print);
+        self.cell_of(print).is_some_and(|Cell(words)| bits[0] & !words[0] | bits[1] & !words[1] == 0)
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.0.iter().map(|section| size_of_val(&*section.lines) as u64).sum()
+        self.0.iter().map(|part| size_of_val(&*part.cells) as u64).sum()
     }
 
-    #[inline]
-    fn line_of(&self, print: Print) -> Option<&Line> {
-        let lines = &self.0.get(print.section)?.lines;
-        lines.get(print.place_among(lines.len()))
+    #[inline(always)]
+    fn cell_of(&self, print: Print) -> Option<&Cell> {
+        let part = self.0.get(part_of(print))?;
+        part.cells.get(part.place_of(print))
     }
 
     #[cfg(test)]
-    pub(super) fn clear_line_of(&mut self, print: Print) {
-        let lines = &mut self.0[print.section].lines;
-        lines[print.place_among(lines.len())] = Line::default();
+    pub(super) fn clear_cell_of(&mut self, print: Print) {
+        let part = &mut self.0[part_of(print)];
+        part.cells[part.place_of(print)] = Cell::default();
     }
 }
 
-impl Section {
-    #[inline]
+impl Part {
+    #[inline(always)]
     fn add(&mut self, print: Print) {
-        self.lines[print.place_among(self.lines.len())].add(&Line::of(print.bits.into()));
+        let Cell(bits) = Cell::of(print);
+        let Cell(words) = &mut self.cells[self.place_of(print)];
+        *words = [words[0] | bits[0], words[1] | bits[1]];
+    }
+
+    #[inline(always)]
+    fn place_of(&self, print: Print) -> usize {
+        let within = ((print.section % PART_SECTIONS) as u64) << u32::BITS | u64::from(print.bits);
+        ((within / PART_SECTIONS as u64 * self.cells.len() as u64) >> u32::BITS) as usize
     }
 }
 
-/// Rows for each line of a full section: about 12 bits each. A false match costs no read, since fingerprints follow.
-const LINE_ROWS: usize = 42;
+impl Cell {
+    #[inline(always)]
+    fn of(print: Print) -> Cell {
+        let spread = u64::from(print.bits).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let bit = |number: u32| 1 << (spread >> (58 - 6 * number) & 63);
+        Cell([bit(0) | bit(1) | bit(2), bit(3) | bit(4) | bit(5)])
+    }
+}
+
+#[inline(always)]
+pub(super) fn part_of(print: Print) -> usize {
+    print.section / PART_SECTIONS
+}
+
+pub(super) fn sections_of(part: usize) -> Range<usize> {
+    part * PART_SECTIONS..(part + 1) * PART_SECTIONS
+}
+
+/// So few stay in the processor's cache.
+pub(super) const PARTS: usize = 256;
+const PART_SECTIONS: usize = SECTIONS / PARTS;
+
+/// Rows for each cell of a full part: about 13 bits each. A false match costs no read, since fingerprints follow.
+const CELL_ROWS: usize = 10;
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::routing::hash_of_body;
+
+    use super::*;
+
+    #[test]
+    fn g25_a_full_part_has_all_its_fingerprints_and_one_in_a_hundred_others_at_most() {
+        let print = |number: u32| Print::of(hash_of_body(&number.to_le_bytes(), 1) / PARTS as u64);
+        let mut filter = HistoryFilter::default();
+        filter.refill(0, 20_000, (0..20_000).map(print));
+        let taken = (20_000..40_000).find(|number| !filter.add(print(*number))).unwrap();
+        assert!((0..taken).all(|number| filter.may_have(print(number))));
+        assert!((100_000..200_000).filter(|number| filter.may_have(print(*number))).count() < 1000);
+    }
+}

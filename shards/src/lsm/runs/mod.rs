@@ -143,9 +143,9 @@ impl Runs {
     }
 
     /// False if no run and no batch of history has a row of this entity.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn may_have(&self, name: &Name, hash: u64) -> bool {
-        self.now.changes_with(name, hash, self.all().len()).is_some()
+        self.now.changed_tags.has(name) && self.now.changes_with(name, hash, self.all().len()).is_some()
             || self.history.may_have(name, hash, &self.now)
     }
 
@@ -155,7 +155,7 @@ impl Runs {
     }
 
     /// Adds an entity that has no row anywhere to history (G24).
-    #[inline]
+    #[inline(always)]
     pub(crate) fn append_history(&mut self, name: &Name, hash: u64, state: State<'_>) {
         self.history.append(name, hash, state, &self.now);
     }

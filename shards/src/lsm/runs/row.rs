@@ -35,12 +35,9 @@ impl<'a> Row<'a> {
         head
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn encode(name: &Name, state: State<'_>, out: &mut Vec<u8>) {
-        // Field by field: a copy of a head that was just put together would wait for those stores.
-        out.extend_from_slice(&name.domain().0.to_le_bytes());
-        out.extend_from_slice(&name.id().0.to_le_bytes());
-        out.push(state.mark);
+        out.extend_from_slice(&Row::head(name, state.mark));
         if state.mark == LARGE {
             out.extend_from_slice(&(state.len() as u16).to_le_bytes());
         }

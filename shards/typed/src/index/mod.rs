@@ -66,7 +66,8 @@ pub struct Column {
 /// The values of `equal` and of `order`, as a state holds them.
 pub type Fields = [Bytes<ENTRY_BYTES_MAX>; 2];
 
-/// All fields of a state that any of its indexes has. While they stay as they are, so do its entries.
+/// All fields of a state that any of its indexes has, before a change and after it. While they stay as they are, so do
+/// its entries.
 pub type IndexedState = Bytes<255>;
 
 impl Declared {

@@ -3,7 +3,7 @@
 use alloc::collections::BTreeSet;
 use alloc::vec;
 
-use assize_domain::reach::{Call, Draft, Loaded, Reach, Scope, Source};
+use assize_domain::reach::{Call, Change, Draft, Loaded, Reach, Scope, Source};
 use assize_domain::{Event, Homes, StreamTime, Verdict};
 use assize_wire::event::EVENT_HEADER_BYTES;
 use assize_wire::outcome::Status;
@@ -61,6 +61,66 @@ fn a25_an_entry_that_rises_reads_one_page_and_only_it_is_digested_and_the_bytes_
         [119, 120, 176, 174],
         "logs would replay otherwise"
     );
+}
+
+#[test]
+fn a28_an_append_without_a_load_comes_to_the_same_whatever_the_event_does_next() {
+    let mut loading = Store::with_tail(101);
+    let tree = loading.tree;
+    for last in (10..130).step_by(10) {
+        loading.insert(&entry(last, 101));
+        let showing = Store { shows: true, ..loading.clone() };
+        let needs_no_load = showing.run(0, &|view| tree.insert(view, &entry(last + 1, 101))).is_some();
+        assert_eq!(needs_no_load, last % 50 > 0, "only a full tail is loaded");
+        // Each digit of a case is one step.
+        for case in 0..5_u16.pow(4) {
+            let rules = |view: View<'_>| {
+                let mut savepoint = view.savepoint();
+                for step in 0..4 {
+                    match case / 5_u16.pow(step.into()) % 5 {
+                        0 => tree.insert(view, &entry(last + 1 + step, 101)),
+                        1 => tree.insert(view, &entry(last - 1 - step, 101)),
+                        2 => {
+                            let highest = tree.seek(view, Bound::Unbounded, true, &|_| {});
+                            highest.inspect(|highest| tree.remove(view, highest));
+                        }
+                        3 => savepoint = view.savepoint(),
+                        _ => {
+                            view.roll_back(savepoint);
+                            savepoint = view.savepoint();
+                        }
+                    }
+                }
+            };
+            let [mut expected, mut found] =
+                [&loading, &showing].map(|store| store.run(usize::MAX, &rules).unwrap());
+            let digested = |change: Change<'_>| {
+                (change.entity, change.is_append, change.appended().or(change.state).map(<[u8]>::to_vec))
+            };
+            assert!(
+                found.result().1.map(digested).eq(expected.result().1.map(digested)),
+                "case {case} after {last}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a28_pages_that_were_not_loaded_count_and_are_folded_whole() {
+    let mut loading = Store::with_tail(101);
+    let tree = loading.tree;
+    // Their entries would fit a piece, and the whole pages do not.
+    let insert_in_all = |view: View<'_>, number| {
+        for root in 0..200 {
+            Tree { root: EntityId(tree.root.0 + root), ..tree }.insert(view, &entry(number, 101));
+        }
+    };
+    for number in 0..4 {
+        loading.change(&|view| insert_in_all(view, number));
+    }
+    let showing = Store { shows: true, ..loading.clone() };
+    let expected = loading.run(usize::MAX, &|view| insert_in_all(view, 4)).unwrap().pages_digest().unwrap();
+    assert_eq!(showing.run(0, &|view| insert_in_all(view, 4)).unwrap().pages_digest(), Some(expected));
 }
 
 #[test]
@@ -184,6 +244,8 @@ struct Store {
     tree: Tree,
     pages: BTreeMap<EntityId, Vec<u8>>,
     changes: usize,
+    /// Its source shows pages (A28).
+    shows: bool,
 }
 
 impl Store {
@@ -192,6 +254,7 @@ impl Store {
             tree: Tree { root: EntityId(1 << 127), width, has_tail: false },
             pages: BTreeMap::new(),
             changes: 0,
+            shows: false,
         }
     }
 
@@ -238,7 +301,7 @@ impl Store {
             named: &[self.tree.root],
             now: StreamTime(0),
             engine: assize_wire::EngineVersion::NEWEST,
-            source: &Cache { pages: &self.pages, loads_left: loads.into() },
+            source: &Cache { pages: &self.pages, loads_left: loads.into(), shows: self.shows },
             response_bytes_max: 0,
         };
         let mut draft = Draft::default();
@@ -263,9 +326,15 @@ impl Store {
 struct Cache<'a> {
     pages: &'a BTreeMap<EntityId, Vec<u8>>,
     loads_left: core::cell::Cell<usize>,
+    shows: bool,
 }
 
 impl Source for Cache<'_> {
+    fn show(&self, page: EntityId, look: &mut dyn FnMut(&[u8])) -> Option<Loaded> {
+        look(self.pages.get(&page).filter(|_| self.shows)?);
+        Some(Loaded { is_present: true, has_room: true, token: 0 })
+    }
+
     fn load(&self, entity: EntityId, out: &mut Vec<u8>) -> Option<Loaded> {
         self.loads_left.set(self.loads_left.get().checked_sub(1)?);
         let page = self.pages.get(&entity);
