@@ -314,6 +314,7 @@ impl Checkpoints {
             return;
         }
         let reads = !shards.iter().any(Shard::is_taking_checkpoint);
+        self.pace.note_replay(shards.iter().map(|shard| shard.store.replay_hundredths()).max().unwrap_or(0));
         let urgent: u64 = if shards.iter().any(Shard::waits_for_room) { URGENT_STEPS } else { 0 };
         for _ in 0..self.pace.steps(executed, reads, busy, now).max(urgent) {
             if !self.step_part(shards, storage) {

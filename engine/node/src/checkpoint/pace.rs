@@ -6,6 +6,9 @@
 //! one is due, and before half of the log's free space is used. Where hardly any events come, a step now and then costs
 //! nobody anything. One that is to bound a replay takes a fifth of those events (G21). Where none come, or where it is
 //! over in a moment anyway, it is taken at once.
+//!
+//! The events that come meanwhile may cost a replay far more than those that led to it, because they read the disk.
+//! Then it hurries, since the next checkpoint cannot begin before its end.
 
 use assize_shards::limits::{CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS};
 use assize_wal::Log;
@@ -21,6 +24,8 @@ pub(super) struct Pace {
     owed: i64,
     /// It is over in a moment.
     is_small: bool,
+    /// A replay of the events since its beginning would already take long.
+    is_late: bool,
     /// A step is owed for so many events: while records are written, and while they are read back.
     events_a_write: u64,
     events_a_read: u64,
@@ -68,6 +73,11 @@ impl Pace {
         self.is_small = steps <= SMALL_STEPS;
     }
 
+    /// The events since its beginning come to so many hundredths of what asks for the next checkpoint (G21).
+    pub(super) fn note_replay(&mut self, hundredths: u64) {
+        self.is_late = hundredths >= LATE_HUNDREDTHS;
+    }
+
     /// The steps of this turn, in which records are read back or else written. `busy`: events are under way.
     pub(super) fn steps(&mut self, executed: u64, reads: bool, busy: bool, now: u64) -> u64 {
         let new = executed - core::mem::replace(&mut self.executed, executed);
@@ -81,7 +91,7 @@ impl Pace {
         if steps > 0 {
             self.stepped_at = now;
         }
-        steps
+        if self.is_late { steps.max(LATE_STEPS) } else { steps }
     }
 
     /// When a step is due although no event comes.
@@ -96,6 +106,10 @@ impl Pace {
 /// A checkpoint takes so many hundredths of the events that led to it.
 const OVER_HUNDREDTHS: u64 = 90;
 const PRESSING_HUNDREDTHS: u64 = 20;
+
+/// Under a steady load a pressing checkpoint is over before this. A late one takes so many steps in each turn.
+const LATE_HUNDREDTHS: u64 = 25;
+const LATE_STEPS: u64 = 4;
 
 /// A checkpoint whose records are written in so many steps is taken at once.
 const SMALL_STEPS: u64 = 64;
@@ -157,6 +171,22 @@ mod tests {
         pace.begin(20_000, ROOMY, true);
         let steps = 500_000 / CHECKPOINT_STEP_KEYS + 20_000 / u64::from(CHECKPOINT_STEP_ENTITIES);
         assert!((90_000..=100_000).contains(&(steps * (pace.events_a_write + pace.events_a_read))));
+    }
+
+    #[test]
+    fn g21_a_checkpoint_after_many_cheap_events_hurries_when_a_few_costly_ones_follow() {
+        let mut pace = Pace::default();
+        pace.rest(13_000_000);
+        pace.begin(20_000, ROOMY, false);
+        let mut left = 2 * 13_000_000 / CHECKPOINT_STEP_KEYS;
+        // Each event loads two entities, so 2,600 of them are a hundredth.
+        let mut costly = 0;
+        while left > 0 {
+            costly += 50;
+            pace.note_replay(costly / 2600);
+            left = left.saturating_sub(pace.steps(13_000_000 + costly, false, true, 0));
+        }
+        assert!((25..100).contains(&(costly / 2600)), "it is over after {costly} events");
     }
 
     #[test]
