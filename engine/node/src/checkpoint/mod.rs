@@ -315,7 +315,7 @@ impl Checkpoints {
         }
         let reads = !shards.iter().any(Shard::is_taking_checkpoint);
         self.pace.note_replay(shards.iter().map(|shard| shard.store.replay_hundredths()).max().unwrap_or(0));
-        let urgent: u64 = if shards.iter().any(Shard::waits_for_room) { URGENT_STEPS } else { 0 };
+        let urgent: u64 = if shards.iter().any(Shard::waits_for_room) { pace::URGENT_STEPS } else { 0 };
         for _ in 0..self.pace.steps(executed, reads, busy, now).max(urgent) {
             if !self.step_part(shards, storage) {
                 break;
@@ -497,6 +497,3 @@ impl Checkpoints {
 fn oldest(time: StreamTime, ttl_ns: u64) -> StreamTime {
     StreamTime(time.0.saturating_sub(ttl_ns))
 }
-
-/// Steps of one turn while a slot waits for them (G4).
-const URGENT_STEPS: u64 = 4;

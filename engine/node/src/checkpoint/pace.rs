@@ -91,7 +91,7 @@ impl Pace {
         if steps > 0 {
             self.stepped_at = now;
         }
-        if self.is_late { steps.max(LATE_STEPS) } else { steps }
+        if self.is_late { steps.max(URGENT_STEPS) } else { steps }
     }
 
     /// When a step is due although no event comes.
@@ -107,9 +107,11 @@ impl Pace {
 const OVER_HUNDREDTHS: u64 = 90;
 const PRESSING_HUNDREDTHS: u64 = 20;
 
-/// Under a steady load a pressing checkpoint is over before this. A late one takes so many steps in each turn.
+/// Under a steady load a pressing checkpoint is over before this.
 const LATE_HUNDREDTHS: u64 = 25;
-const LATE_STEPS: u64 = 4;
+
+/// Steps of each turn while a checkpoint is late, or a slot waits for it (G4).
+pub(super) const URGENT_STEPS: u64 = 4;
 
 /// A checkpoint whose records are written in so many steps is taken at once.
 const SMALL_STEPS: u64 = 64;
