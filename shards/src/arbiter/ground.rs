@@ -249,7 +249,10 @@ impl GroundStates<'_> {
     #[inline(never)]
     fn find(&mut self, domain: DomainId, entity: EntityId) -> Option<u32> {
         let name = Name::new(domain, entity);
-        let record = self.entities.find_hashed(&name, self.entities.hash(&name))?;
+        let hash = self.entities.hash(&name);
+        // A new entity of history needs the filter next, so the two misses of the cache overlap.
+        self.entities.runs.history.prefetch(&name, hash);
+        let record = self.entities.find_hashed(&name, hash)?;
         self.entities.note_recent(&name, record);
         self.known.has_surprise = true;
         Some(record)
@@ -354,7 +357,7 @@ impl<'a> Ground<'a> {
         let states = &mut *self.states.borrow_mut();
         states.known.fetch_expected(states.entities);
         let name = Name::new(self.logic.id, entity);
-        if states.entities.has_records_like(&name) {
+        if states.entities.may_have_record(&name) {
             if let Some(token) = states.show_recent(&name, |state| out.extend_from_slice(state)) {
                 return Some(Loaded { is_present: true, has_room: self.has_room, token });
             }

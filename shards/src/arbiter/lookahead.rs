@@ -94,8 +94,11 @@ impl Lookahead {
             self.records.push(record);
         }
         for name in names {
-            if entities.has_records_like(name) {
-                self.hashes.push(entities.prefetch_name(name));
+            if entities.may_have_record(name) {
+                let hash = entities.prefetch_name(name);
+                // An entity of history is mostly new, however many of its kind have been read.
+                entities.runs.history.prefetch(name, hash);
+                self.hashes.push(hash);
             } else {
                 entities.runs.prefetch(name, entities.hash(name));
             }

@@ -18,6 +18,7 @@ use assize_wire::large::LARGE;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use super::cache::{Cache, Note};
+use super::census::Census;
 use super::growth::{Growth, first_positions};
 use super::overflow::{Overflow, number_in};
 use super::recent::Recent;
@@ -46,8 +47,7 @@ pub(crate) struct Entities {
     pub(super) free: Vec<u32>,
     /// Records at or above this one were never in use.
     pub(super) fresh: u32,
-    /// By the top byte of an id, how many records are in use. Most kinds of history have none.
-    records_by_tag: [u32; 256],
+    census: Census,
     present: u64,
     /// Bytes of all states, until it turns to runs.
     state_bytes: u64,
@@ -78,7 +78,7 @@ impl Entities {
             runs: Runs::new(order, budget.grain),
             free: Vec::new(),
             fresh: 0,
-            records_by_tag: [0; 256],
+            census: Census::new(),
             present: 0,
             state_bytes: 0,
             saving: None,
@@ -240,16 +240,16 @@ impl Entities {
         self.find_hashed(name, self.hash(name))
     }
 
-    /// False if no entity of this kind has a record. That spares a miss of the processor's cache.
+    /// False only if the entity has no record. That spares a miss of the processor's cache.
     #[inline(always)]
-    pub(crate) fn has_records_like(&self, name: &Name) -> bool {
-        self.records_by_tag[tag_of(name)] > 0
+    pub(crate) fn may_have_record(&self, name: &Name) -> bool {
+        self.census.may_have(name.id())
     }
 
     /// Nearly every look-up ends with the first slot that matches, or in the first bucket.
     #[inline(always)]
     pub(crate) fn find_hashed(&self, name: &Name, hash: u64) -> Option<u32> {
-        if !self.has_records_like(name) {
+        if !self.may_have_record(name) {
             return None;
         }
         match self.index.glance(hash) {
@@ -301,7 +301,7 @@ impl Entities {
     /// `is_history`: its author expects that it never changes (G24).
     #[inline(always)]
     pub(crate) fn create(&mut self, name: &Name, state: &[u8], is_history: bool, slot: Slot) {
-        let found = if self.has_records_like(name) { self.find(&{ *name }) } else { None };
+        let found = if self.may_have_record(name) { self.find(&{ *name }) } else { None };
         // The index of timers knows only records.
         if found.is_none() && is_history && self.cache.is_on && !self.is_watched(name) {
             self.runs.append_history(name, self.hash(name), State::of(Some(state)));
@@ -370,7 +370,7 @@ impl Entities {
     fn add_absent(&mut self, name: &Name, hash: u64) -> u32 {
         let at = self.free.pop().unwrap_or_else(|| self.add_fresh());
         self.index.insert(hash, at);
-        self.records_by_tag[tag_of(name)] += 1;
+        self.census.add(name.id());
         // A checkpoint begins when every record that its slot needs is there: it does not want a new one.
         self.saving.iter_mut().for_each(|saving| saving.unsaved.clear(at));
         let record = self.record_mut(at);
@@ -649,7 +649,7 @@ impl Entities {
             self.put(at, State::of(None));
         }
         self.record_mut(at)[FLAGS] = 0;
-        self.records_by_tag[tag_of(&name)] -= 1;
+        self.census.remove(name.id());
         self.free.push(at);
     }
 
@@ -696,7 +696,7 @@ impl Entities {
             "A8: large states"
         );
         let (in_use, indexed) = (self.iter().count() as u32, self.index.used());
-        assert_eq!(in_use, self.records_by_tag.iter().sum::<u32>(), "the records of all kinds");
+        assert_eq!(in_use, self.census.records(), "the records of all kinds");
         assert_eq!(in_use, self.records(), "of {} records", self.fresh);
         assert!(indexed == in_use || self.growth.old.is_some(), "{indexed} of {in_use} records are indexed");
     }

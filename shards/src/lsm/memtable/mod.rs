@@ -2,6 +2,7 @@
 
 mod bits;
 mod cache;
+mod census;
 mod entities;
 mod growth;
 mod overflow;

@@ -37,7 +37,7 @@ impl Recent {
 
 /// A client may choose ids that collide. They are then found through the index.
 #[inline(always)]
-fn check_of(id: EntityId) -> u32 {
+pub(super) fn check_of(id: EntityId) -> u32 {
     ((((id.0 >> 64) as u64).rotate_left(19) ^ id.0 as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as u32
 }
 

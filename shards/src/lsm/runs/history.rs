@@ -104,7 +104,7 @@ impl History {
     }
 
     #[inline]
-    pub(super) fn prefetch(&self, name: &Name, hash: u64) {
+    pub(crate) fn prefetch(&self, name: &Name, hash: u64) {
         if self.tags.has(name) {
             self.filter.prefetch(Print::of(hash));
         }
