@@ -56,3 +56,10 @@ const STREAM_BYTES: usize = 2048;
 
 /// By how many look-ups an announcement is ahead.
 pub(crate) const AHEAD: usize = 32;
+
+/// So many look-ups in a large table are announced together. A prefetch that misses the TLB holds the processor up
+/// until it has walked the page tables, and in a virtual machine those of the host, too. The walks overlap only if the
+/// prefetches follow each other closely.
+pub(crate) const BURST: usize = 16;
+
+const _: () = assert!(AHEAD.is_multiple_of(BURST), "the hashes of a burst lie side by side");

@@ -22,7 +22,7 @@ use super::rules::{DomainCall, Purpose, Rules};
 use super::sheet::{Decision, Step, Unrun};
 use super::stripe::ChosenStripe;
 use crate::Name;
-use crate::prefetch::{AHEAD, prefetch_stream};
+use crate::prefetch::{AHEAD, BURST, prefetch_stream};
 use crate::warden::Warden;
 
 /// How far the examination of one stripe is.
@@ -216,17 +216,29 @@ impl<'a> Reader<'a> {
     }
 
     /// Hashes the next key that is not announced, and asks for what the Warden will look at. The hash takes the place
-    /// of that of the event at `index`. One key at a time, so that the cache misses are spread over the other work.
+    /// of that of the event at `index`.
     #[inline(always)]
     fn announce(&mut self, index: u32, warden: &Warden) {
         let Ok((event, rest)) = Event::parse(self.unannounced) else { return };
         prefetch_stream(self.unannounced, 0);
         prefetch_stream(self.unannounced, 64);
         self.unannounced = rest;
-        let hash = warden.hash(event.key());
-        self.hashes[index as usize % AHEAD] = hash;
-        warden.prefetch(hash);
-        warden.prefetch_oldest(AHEAD);
+        let place = index as usize % AHEAD;
+        self.hashes[place] = warden.hash(event.key());
+        if (place + 1).is_multiple_of(BURST) || rest.is_empty() {
+            prefetch_burst(&self.hashes[place - place % BURST..=place], warden);
+        }
+    }
+}
+
+/// Asks for the buckets of a [`BURST`] of new keys, and of the oldest ones that they may push out.
+#[inline(never)]
+fn prefetch_burst(hashes: &[u64], warden: &Warden) {
+    for hash in hashes {
+        warden.prefetch(*hash);
+    }
+    for ahead in AHEAD - hashes.len()..AHEAD {
+        warden.prefetch_oldest(ahead + 1);
     }
 }
 

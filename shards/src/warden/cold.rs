@@ -5,6 +5,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::array;
 use core::ops::Range;
 
 use assize_wire::canary::{self, Canary};
@@ -19,7 +20,7 @@ use super::table::Table;
 use crate::grain::Grain;
 use crate::lsm::disk::Disk;
 use crate::pieces;
-use crate::prefetch::AHEAD;
+use crate::prefetch::{AHEAD, BURST, prefetch_stream};
 
 /// What a Warden knows of keys outside its ring.
 pub(super) struct Cold {
@@ -117,7 +118,7 @@ impl Warden {
     /// table has to be cleared first.
     pub(super) fn cool(&mut self, end: u64) {
         while self.first < end.min(self.live) {
-            self.prefetch_removal(AHEAD as u64);
+            self.prefetch_cooling();
             self.remove_oldest();
         }
         if self.first == end || !self.has_table_for(self.first, (end - self.first).max(CLEARED_TOGETHER / 8))
@@ -126,19 +127,30 @@ impl Warden {
         }
         let table: &Table = self.cold.tables.back().expect("one takes the key");
         for number in self.first..end.min(table.shape.first + table.shape.keys) {
-            if let Some(later) = self.prefetch_removal(AHEAD as u64) {
-                self.cold.tables[self.cold.tables.len() - 1].prefetch(self.cold.hash(later));
-            }
+            self.prefetch_cooling();
             self.add_cold(number, self.entry(number));
             self.remove_oldest();
         }
     }
 
-    fn prefetch_removal(&self, ahead: u64) -> Option<EventKey> {
-        let key: EventKey =
-            (self.first + ahead < self.next).then(|| self.key_at(self.position(self.first + ahead)))?;
-        self.index.prefetch(self.hash(key));
-        Some(key)
+    /// Asks for the buckets of the keys that leave the ring soon, a burst at a time.
+    #[inline(always)]
+    fn prefetch_cooling(&self) {
+        prefetch_stream(&self.ring, self.position(self.first) as usize + AHEAD);
+        let from = self.first + AHEAD as u64;
+        let end = from + BURST as u64;
+        if !from.is_multiple_of(BURST as u64) || end > self.next {
+            return;
+        }
+        let keys: [EventKey; BURST] = array::from_fn(|at| self.key_at(self.position(from + at as u64)));
+        for hash in keys.map(|key| self.hash(key)) {
+            self.index.prefetch(hash);
+        }
+        if let Some(table) = self.cold.tables.back().filter(|_| end > self.live) {
+            for hash in keys.map(|key| self.cold.hash(key)) {
+                table.prefetch(hash);
+            }
+        }
     }
 
     #[inline]

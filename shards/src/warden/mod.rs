@@ -63,7 +63,7 @@ pub(crate) use slice::{Question, Ruling, Settled, Slice};
 
 use crate::budget::Budget;
 use crate::grain::Grain;
-use crate::index::Index;
+use crate::index::{Glance, Index};
 use crate::limits::warden_reserve;
 use crate::prefetch::{AHEAD, prefetch, prefetch_stream};
 use saving::Saving;
@@ -479,8 +479,14 @@ impl Warden {
         self.first += 1;
     }
 
-    #[inline]
+    /// Nearly every key is new, and the first bucket shows that.
+    #[inline(always)]
     fn find(&self, hash: u64, key: EventKey) -> Option<u32> {
+        if matches!(self.index.glance(hash), Glance::Absent) { None } else { self.search(hash, key) }
+    }
+
+    #[inline(never)]
+    fn search(&self, hash: u64, key: EventKey) -> Option<u32> {
         self.index.find(hash, |position| self.key_at(position) == key)
     }
 

@@ -17,6 +17,7 @@ use super::filter::Filter;
 use super::records::KeysAt;
 use super::{Question, Warden};
 use crate::lsm::disk::{Disk, Ticket};
+use crate::prefetch::prefetch_stream;
 
 /// What a stripe that has not run refers to.
 #[derive(Debug, Default)]
@@ -63,6 +64,9 @@ impl Sought<'_> {
                 Some(questions[*at - 1].entry.key())
             }
             Sought::Events(bytes) => {
+                // Only an event's head says where the next one begins, so no miss would overlap with another.
+                prefetch_stream(bytes, *at);
+                prefetch_stream(bytes, *at + 64);
                 // Nothing behind an event that cannot be read is examined.
                 let (event, after) = Event::parse(&bytes[core::mem::replace(at, bytes.len())..]).ok()?;
                 *at -= after.len();

@@ -10,6 +10,7 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt;
+use core::ops::Range;
 
 use assize_wire::checkpoint::{ListDigest, SAVED_KEY_BYTES};
 use assize_wire::{Slot, StreamTime};
@@ -18,7 +19,7 @@ use super::checks::{Check, is_intact};
 use super::entry::{ENTRY_WORDS, Entry};
 use super::{KeyLifetime, KeysAt, Warden};
 use crate::lsm::disk::{Damage, Disk};
-use crate::prefetch::AHEAD;
+use crate::prefetch::{AHEAD, prefetch_spare, prefetch_stream};
 
 /// A checkpoint of a Warden that is being taken.
 ///
@@ -76,6 +77,19 @@ impl Saving {
             self.kept_from += 1;
         }
     }
+}
+
+/// Appends a decided entry. False if it is not the one that got this check (W6).
+#[inline(always)]
+fn append_checked(entry: Entry, check: Check, out: &mut Vec<u8>) -> bool {
+    let bytes = entry.to_bytes();
+    if !is_intact(&bytes, check) {
+        return false;
+    }
+    assert!(entry.is_decided(), "{} is seen and not decided", entry.key());
+    out.extend_from_slice(&bytes);
+    prefetch_spare(out, SAVED_KEY_BYTES);
+    true
 }
 
 impl Warden {
@@ -213,22 +227,36 @@ impl Warden {
         }
         let before: usize = out.len();
         out.reserve((end - first) as usize * SAVED_KEY_BYTES);
-        for number in first..end {
-            let (entry, check): (Entry, Check) = match kept {
-                Some(saving) if number < self.first => saving.kept[(number - saving.kept_from) as usize],
-                _ => (self.entry(number), self.checks[self.position(number) as usize]),
-            };
-            crate::prefetch::prefetch_stream(&self.ring, self.position(number.max(self.first)) as usize);
-            let bytes: [u8; SAVED_KEY_BYTES] = entry.to_bytes();
-            if !is_intact(&bytes, check) {
-                disk.damage.get_or_insert(Damage::Key);
-                out.truncate(before);
-                return None;
-            }
-            assert!(entry.is_decided(), "{} is seen and not decided", entry.key());
-            out.extend_from_slice(&bytes);
+        let in_ring = self.first.clamp(first, end);
+        let are_kept_intact = kept.is_none_or(|saving| {
+            (first..in_ring).all(|number| {
+                let (entry, check) = saving.kept[(number - saving.kept_from) as usize];
+                append_checked(entry, check, out)
+            })
+        });
+        if !are_kept_intact || !self.copy_from_ring(in_ring..end, out) {
+            disk.damage.get_or_insert(Damage::Key);
+            out.truncate(before);
+            return None;
         }
         Some(end)
+    }
+
+    /// Appends the keys with these numbers. False if one is damaged.
+    fn copy_from_ring(&self, mut numbers: Range<u64>, out: &mut Vec<u8>) -> bool {
+        while !numbers.is_empty() {
+            let from = self.position(numbers.start) as usize;
+            let count = (self.ring.len() - from).min((numbers.end - numbers.start) as usize);
+            let entries = &self.ring[from..][..count];
+            for (at, (words, check)) in entries.iter().zip(&self.checks[from..]).enumerate() {
+                prefetch_stream(entries, at);
+                if !append_checked(Entry::from_words(*words), *check, out) {
+                    return false;
+                }
+            }
+            numbers.start += count as u64;
+        }
+        true
     }
 
     /// What was written from this number on, since the last active checkpoint, is not to be relied on: it is written
