@@ -14,8 +14,9 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     // Advises them: a global allocator, too.
     "engine/src/huge_pages.rs",
     "engine/src/last_event.rs",
-    // Calls a function for AVX2, once the processor has said that it has that.
+    // They call functions for AVX2 and AVX-512, once the processor has said that it has those.
     "shards/lanes/src/avx2.rs",
+    "shards/lanes/src/differences.rs",
     // The handler of SIGBUS.
     "engine/src/boot/journals.rs",
     // libibverbs, which is loaded at run time.

@@ -15,6 +15,8 @@
 //! A general compressor searches for repetitions. Here their distance is known, so a word takes a few instructions and
 //! no branch.
 
+use assize_lanes::{EightWords, pack_differences};
+
 use crate::block::BlockBuffer;
 use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 
@@ -33,16 +35,10 @@ pub(crate) fn pack(payload: &[u8], buffer: &mut BlockBuffer) -> bool {
     packed[4..8].copy_from_slice(&(row as u32).to_le_bytes());
     packed[8..head].copy_from_slice(words[..row].as_flattened());
     let (lengths, bytes) = packed[head..].split_at_mut(others.div_ceil(2));
-    let mut end = 0;
     let (blocks, rest) = words[row..].as_chunks::<TOGETHER>();
-    for ((words, above), lengths) in blocks.iter().zip(words.as_chunks().0).zip(lengths.as_chunks_mut().0) {
-        end += pack_block(
-            words,
-            above,
-            lengths,
-            bytes[end..].first_chunk_mut().expect("there is room for the longest"),
-        );
-    }
+    let above = words.as_chunks().0;
+    let end = pack_differences(blocks, above, lengths.as_chunks_mut().0, bytes)
+        .unwrap_or_else(|| pack_blocks(blocks, above, lengths.as_chunks_mut().0, bytes));
     let (mut last, mut above, mut last_lengths) =
         ([[0; WORD_BYTES]; TOGETHER], [[0; WORD_BYTES]; TOGETHER], [0; TOGETHER / 2]);
     last[..rest.len()].copy_from_slice(rest);
@@ -56,6 +52,21 @@ pub(crate) fn pack(payload: &[u8], buffer: &mut BlockBuffer) -> bool {
     let is_shorter = BlockBuffer::record_bytes(packed_bytes) < BlockBuffer::record_bytes(payload.len());
     buffer.truncate(if is_shorter { packed_bytes } else { 0 });
     is_shorter
+}
+
+/// The same as [`pack_differences`] on any processor.
+fn pack_blocks(
+    words: &[EightWords],
+    above: &[EightWords],
+    lengths: &mut [[u8; TOGETHER / 2]],
+    bytes: &mut [u8],
+) -> usize {
+    let mut end = 0;
+    for ((words, above), lengths) in words.iter().zip(above).zip(lengths) {
+        let room = bytes[end..].first_chunk_mut().expect("there is room for the longest");
+        end += pack_block(words, above, lengths, room);
+    }
+    end
 }
 
 /// Says how many bytes the differences take. With a fixed number of words the compiler checks no bounds.
@@ -170,6 +181,25 @@ mod tests {
                 assert!(packed.len() < varying + words / 2 + 256, "{columns:?}");
                 assert_eq!(unpack(&packed).expect("it was packed").payload(), payload);
             }
+        }
+    }
+
+    /// A repair packs a record again, perhaps on another machine, and needs the old checksum (E7).
+    #[test]
+    fn every_processor_packs_differences_of_each_length_to_the_same_bytes() {
+        let differences =
+            (0..=64).flat_map(|bits| [1 << 63, u64::MAX].map(|top: u64| top.unbounded_shr(bits)));
+        let words: Vec<Word> =
+            differences.cycle().take(130 * TOGETHER).map(|it| (it ^ 7).to_le_bytes()).collect();
+        let above = [[7_u64.to_le_bytes(); TOGETHER]; 130];
+        let (mut lengths, mut bytes) = ([[0; 4]; 130], [0; 130 * 64]);
+        let end = pack_blocks(words.as_chunks().0, &above, &mut lengths, &mut bytes);
+        assert_eq!((end, lengths[0], lengths[2]), (4608, [0x88; 4], [0x77; 4]));
+        let (mut other_lengths, mut other_bytes) = ([[0; 4]; 130], [0; 130 * 64]);
+        if let Some(other) =
+            pack_differences(words.as_chunks().0, &above, &mut other_lengths, &mut other_bytes)
+        {
+            assert_eq!((other_lengths, &other_bytes[..other]), (lengths, &bytes[..end]));
         }
     }
 

@@ -1,13 +1,38 @@
-//! BLAKE3 of many short inputs at once.
+//! Loops in vector instructions that not every processor has. Their results are the same on every processor.
 //!
-//! The crate `blake3` fills its vector registers only from one long input. A shard hashes millions of rows of a few
-//! blocks each, so this crate gives each lane an input of its own. The hashes are the same on every processor.
+//! Choosing such a loop at run time needs unsafe code, which the crates that call them forbid.
 #![no_std]
 
 #[cfg(target_arch = "x86_64")]
 mod avx2;
+#[cfg(target_arch = "x86_64")]
+mod differences;
 
-/// Tells `found` the place and the hash of each input, in any order.
+/// Little-endian words that are packed in one go.
+pub type EightWords = [[u8; 8]; 8];
+
+/// Writes each word's difference (XOR) from the one `above` it to `bytes`, without the zeros at its upper end, and its
+/// length to half a byte of `lengths`. Returns how many bytes they take, or `None` if the processor cannot do this.
+///
+/// # Panics
+/// When `bytes` has less room than the words take.
+#[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables, reason = "only x86 has such a loop"))]
+pub fn pack_differences(
+    words: &[EightWords],
+    above: &[EightWords],
+    lengths: &mut [[u8; 4]],
+    bytes: &mut [u8],
+) -> Option<usize> {
+    #[cfg(target_arch = "x86_64")]
+    return differences::pack(words, above, lengths, bytes);
+    #[cfg(not(target_arch = "x86_64"))]
+    None
+}
+
+/// Tells `found` the place and the BLAKE3 of each input, in any order.
+///
+/// The crate `blake3` fills its vector registers only from one long input. A shard hashes millions of rows of a few
+/// blocks each, so this gives each lane an input of its own.
 pub fn hash_each<'a>(inputs: impl Iterator<Item = &'a [u8]>, mut found: impl FnMut(usize, &[u8; 32])) {
     #[cfg(target_arch = "x86_64")]
     if let Some(lanes) = avx2::Lanes::detect().next() {
