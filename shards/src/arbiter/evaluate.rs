@@ -137,9 +137,12 @@ impl<'a> Evaluator<'a> {
         if logic.is_module {
             self.rules.guard.begin_module_run();
         }
-        let has_returned = self.rules.guard.call(&call, &mut || {
-            verdict = domain.evaluate(event, time, &mut States::within(cells, state_bytes_max), response);
-        });
+        // The closure would copy the slice in one load, which waits until all earlier stores have reached the cache.
+        let mut states = States::within(cells, state_bytes_max);
+        let has_returned = self
+            .rules
+            .guard
+            .call(&call, &mut || verdict = domain.evaluate(event, time, &mut states, response));
         let (status, reason) = match verdict {
             Verdict::Applied if has_returned => judge_changes(cells, state_bytes_max, barred),
             Verdict::Rejected(reason @ 1..ENGINE_REASONS) if has_returned => (Status::Rejected, reason),

@@ -179,7 +179,7 @@ impl<'a> InventoryEvent<'a> {
                     ceiling: limits.ceiling.value.get(),
                 })
             }
-            TRANSFER_LINES => parse_lines(head, rest),
+            TRANSFER_LINES => Ok(InventoryEvent::TransferLines { lines: parse_lines(head, rest)? }),
             RESERVE => {
                 let (id, reserved) = two_ids(rest)?;
                 Ok(InventoryEvent::Reserve {
@@ -283,7 +283,8 @@ impl Line {
     }
 }
 
-fn parse_lines<'a>(head: &Head, rest: &'a [u8]) -> Result<InventoryEvent<'a>, Malformed> {
+/// If this returned the whole event, every kind of event would pass through memory in place of registers.
+fn parse_lines<'a>(head: &Head, rest: &'a [u8]) -> Result<&'a [Line], Malformed> {
     let count = usize::from(head.detail.get());
     if !(1..=LINES_MAX).contains(&count) {
         return Err(Malformed::BadLineCount);
@@ -299,7 +300,7 @@ fn parse_lines<'a>(head: &Head, rest: &'a [u8]) -> Result<InventoryEvent<'a>, Ma
         item(line.source())?;
         item(line.destination())?;
     }
-    Ok(InventoryEvent::TransferLines { lines })
+    Ok(lines)
 }
 
 pub(crate) fn item(id: EntityId) -> Result<EntityId, Malformed> {

@@ -71,6 +71,7 @@ impl Stock {
     }
 
     /// Two different items and a quantity, with the deltas that moving it makes.
+    #[inline(always)]
     fn draw_move(&self, rng: &mut Rng, batch: &mut Batch) -> (EntityId, EntityId, u64) {
         let source = self.ranks.draw(rng.next());
         let mut destination = self.ranks.draw(rng.next());
