@@ -78,6 +78,8 @@ pub(super) struct Gatherer<'a> {
     first: u32,
     /// The last one that was given out, and its bytes.
     whole: Option<(Open, Option<NewEvent>)>,
+    /// The payloads of earlier members, so that a row needs no allocation.
+    spare: Vec<Vec<u8>>,
 }
 
 struct Open {
@@ -89,7 +91,7 @@ struct Open {
 
 impl<'a> Gatherer<'a> {
     pub(super) fn new(table: Table<'a>, sizes: &'a [u32]) -> Gatherer<'a> {
-        Gatherer { table, sizes, open: VecDeque::new(), first: 0, whole: None }
+        Gatherer { table, sizes, open: VecDeque::new(), first: 0, whole: None, spare: Vec::new() }
     }
 
     /// The next transaction; `None` at the end.
@@ -111,8 +113,11 @@ impl<'a> Gatherer<'a> {
     ) -> Result<Option<EncodedEvent<'_>>, Mistake> {
         while !self.has_whole() {
             let Some(row) = self.table.read_encoded(encoder)? else { return Ok(None) };
-            let member =
-                row.payload.map(|(domain, version, bytes)| NewEvent::new(domain, version, bytes.to_vec()));
+            let member = row.payload.map(|(domain, version, bytes)| {
+                let mut payload = self.spare.pop().unwrap_or_default();
+                bytes.clone_into(&mut payload);
+                NewEvent::new(domain, version, payload)
+            });
             join(&mut self.open, self.first, self.table.event())?.encoded.extend(member);
         }
         Ok(self.take_whole().map(|(open, whole)| {
@@ -136,6 +141,9 @@ impl<'a> Gatherer<'a> {
 
     fn take_whole(&mut self) -> Option<&mut (Open, Option<NewEvent>)> {
         self.first += 1;
+        if let Some((last, _)) = self.whole.take() {
+            self.spare.extend(last.encoded.into_iter().map(|member| member.payload));
+        }
         self.whole = self.open.pop_front().map(|open| (open, None));
         self.whole.as_mut()
     }
