@@ -40,6 +40,14 @@ def rates(
             yield name, figures | {"bytes": written / events, "flushes/s": flushes / seconds}
 
 
+def connections(run: Round, *, seconds: float = 5.0) -> Cases:
+    """Batches to one replica, on 4 connections and on 256."""
+    for count in run.in_turn([4, 256]):
+        with run.cluster(1) as cluster:
+            # On 256 connections the first answers take seconds.
+            yield f"batches: {count} connections", load(cluster, seconds, f"--batch 8190 --connections {count} --warmup 3")
+
+
 def failover(run: Round) -> Cases:
     """How long nobody is answered when the leader of three is killed at 2,000 events a second."""
     with run.cluster(3) as cluster:

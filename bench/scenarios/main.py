@@ -21,21 +21,21 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import applications, archive, clients, counts, flood, healing, host, ledger, loads, modules, peers, rest, shop, state, sweep
+from . import applications, archive, clients, counts, flood, frozen, healing, host, ledger, loads, modules, peers, rest, shop, state, sweep
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
-    *(loads.rates, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak, flood.flood),
+    *(loads.rates, loads.connections, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak, flood.flood),
     *(state.recovery, state.aged, state.large, state.cold, state.merge, state.members, sweep.sweep),
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
-    *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, clients.callers, clients.latency),
+    *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, frozen.frozen, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),
     *(modules.modules, modules.looping, modules.typescript, modules.trying),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
-ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "requests", "restore", "sweep"}
+ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "frozen", "requests", "restore", "sweep"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "flood", "sweep"], "--bins --example applications")
 BUILDS |= dict.fromkeys(["modules", "looping", "typescript", "trying"], "--bins --example applications --features compiler")

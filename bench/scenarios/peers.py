@@ -15,7 +15,7 @@ from launcher.processes import output
 from launcher.replicas import HOST, reserve_ports
 
 from .rest import FUNDS, ITEMS
-from .round import TARGET, TOP, Cases, Figures, Round, load, need
+from .round import TARGET, TOP, Cases, Figures, Round, cpu_ns, load, need
 
 PEERS = TOP / "bench/peers"
 
@@ -129,7 +129,7 @@ AERON = """
 def aeron(run: Round, *, seconds: int = 10, loads: str = "closed:1 closed:64 closed:1000 closed:4:1000 open:10000") -> Cases:
     """Three replicas beside three members of Aeron Cluster, which Maven fetches.
 
-    A load is closed:REQUESTS[:BATCH] with so many under way, or open:RATE.
+    A load is closed:REQUESTS[:BATCH] with so many under way, or open:RATE. The CPU time is that of all three for one event.
     """
     need("java", "mvn")
     output(["mvn", "-q", "-B", "-f", PEERS / "aeron/pom.xml", f"-Dout={TARGET}/aeron", "compile", "dependency:copy-dependencies"])
@@ -141,13 +141,18 @@ def aeron(run: Round, *, seconds: int = 10, loads: str = "closed:1 closed:64 clo
             held.callback(processes.end, member)
             pids.append(str(member.pid))
         printed = output([*java, f"-Daeron.dir={shared}/load", "Load", seconds, ",".join(pids), *loads.split()])
-    for name, *values in re.findall(r"(\S+) +(\d+) transfers/s +ms p50 +(\S+) +p99 +(\S+)", printed):
-        yield f"{name}: Aeron", dict(zip(["events/s", "p50 ms", "p99 ms"], map(float, values)))
+    for name, *values in re.findall(r"(\S+) +(\d+) transfers/s +ms p50 +(\S+) +p99 +(\S+) .* members (\S+)", printed):
+        yield f"{name}: Aeron", dict(zip(["events/s", "p50 ms", "p99 ms", "CPU µs"], map(float, values)))
     with run.cluster(3) as cluster:
         for name in loads.split():
             kind, number, batch = f"{name}:1".split(":")[:3]
             pace = "--depth" if kind == "closed" else "--rate"
-            yield f"{name}: Assize", load(cluster, seconds, f"--warmup 3 --connections 1 --batch {batch} {pace} {number}")
+            spent_ns = cpu_ns(cluster)
+            events = cluster.metric(0, "shard_events_total")
+            figures = load(cluster, seconds, f"--warmup 3 --connections 1 --batch {batch} {pace} {number}")
+            spent_ns = cpu_ns(cluster) - spent_ns
+            events = cluster.metric(0, "shard_events_total") - events
+            yield f"{name}: Assize", figures | {"CPU µs": spent_ns / events / 1000}
 
 
 def kafka(run: Round, *, events: int = 300_000) -> Cases:
