@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 use serde_json::{Value, json};
@@ -229,6 +231,30 @@ fn a_command_that_was_killed_and_is_repeated_applies_each_row_once() {
     shop.count();
     let again = shop.sales("sales.csv", &["--again"]).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
     assert!(!shop.check(again.unwrap()).contains("had been sent before"));
+    engine.stop();
+}
+
+/// UnfinishedRunResumed
+#[test]
+fn a_file_of_one_invoice_that_was_killed_and_is_repeated_applies_once() {
+    let (_site, engine) = replica("1Ki");
+    let shop = Shop::open(engine.http(), 0);
+    fs::write(shop.folder.path().join("one.csv"), "Invoice,StockCode,Quantity\nA,1,7\nA,2,7\n").unwrap();
+    let invoice = || shop.sales("one.csv", &["--all-by", "Invoice"]);
+    // The command cannot print its answer to a full socket, and so cannot come to its end.
+    let (mut full, _unread) = UnixStream::pair().unwrap();
+    full.set_nonblocking(true).unwrap();
+    while full.write(&[0]).is_ok() {}
+    full.set_nonblocking(false).unwrap();
+    let mut child = invoice().stdout(OwnedFd::from(full)).spawn().unwrap();
+    ask_until(&engine, "/v1/entities/inventory/sku:1:1", |item| item.json()["state"]["quantity"] == 493);
+    child.kill().unwrap();
+    child.wait().unwrap();
+    for left in [493, 486] {
+        let ended = invoice().output().unwrap();
+        assert!(ended.status.success(), "{}", text(&ended));
+        assert_eq!(shop.listed()["1"], left, "only after exit code 0 is it a new import");
+    }
     engine.stop();
 }
 

@@ -66,7 +66,8 @@ pub(crate) fn submit(
     let cluster = Cluster::at(&command.at)?;
     let checked = check::check(&file, &survey, &cluster)?;
     let is_long = survey.rows > BY_HTTP_MAX && !survey.is_alone;
-    let has_run = !survey.is_alone && survey.without_key > 0;
+    // One event on the command line is no import. A file of one row or one invoice is.
+    let has_run = survey.without_key > 0 && !(survey.is_alone && is_json(&command.events));
     let mut unfinished = has_run.then(|| Unfinished::of(&file, &cluster, checked.routing)).flatten();
     if command.retry_rejected
         && has_run
@@ -112,7 +113,10 @@ pub(crate) fn submit(
             report.sum_up();
             Ok(if report.is_as_expected() { Exit::Success } else { Exit::No })
         }
-        Err(why) if survey.is_alone && (survey.without_key == 0 || had_no_effect(&why)) => Err(why),
+        Err(why) if survey.is_alone && (survey.without_key == 0 || had_no_effect(&why)) => {
+            unfinished.into_iter().for_each(|unfinished| unfinished.finish(&run));
+            Err(why)
+        }
         Err(why) => {
             report.sum_up();
             Err(Ended::Partly { done: format!("{}; {goes_on}", report.progress()), why: Box::new(why) })
@@ -241,9 +245,7 @@ pub(super) fn file_of(
             let why = "there is nothing to submit: expected JSON, a file's name, or - for standard input";
             return Err(Ended::Usage(why.to_owned()));
         }
-        text if text.trim_start().starts_with(['{', '[']) => {
-            EventFile::of("what is submitted", text.into(), table)
-        }
+        text if is_json(text) => EventFile::of("what is submitted", text.into(), table),
         path => EventFile::read(path, table),
     };
     let mut file = file.map_err(|error| Ended::Usage(error.to_string()))?;
@@ -257,6 +259,11 @@ pub(super) fn file_of(
         }
     }
     Ok((file, domains))
+}
+
+/// Whether an argument has the events themselves, and not the name of their file.
+fn is_json(events: &str) -> bool {
+    events.trim_start().starts_with(['{', '['])
 }
 
 /// The program's domains, with those of a file as the cluster describes them (Z14). No failure counts here: a replica
