@@ -2,7 +2,8 @@
 //! the caller's keys, to whichever replica leads. A connection has one identity, so each identity gets a thread (S5).
 //!
 //! Each thread of the server has a gateway of its own (B35). The client library may wait for a name's address, so it
-//! cannot run on that thread itself.
+//! cannot run on that thread itself. Only the first gateway takes many identities, or threads, memory and the leader's
+//! connections would multiply.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
@@ -51,9 +52,32 @@ struct Shared {
     connections: OnceLock<Handle>,
     /// That of their thread, if it is pinned.
     cpu: Option<u32>,
+    /// The gateway of the server's first thread, unless it is this one.
+    first: Option<Arc<Shared>>,
 }
 
 impl Shared {
+    fn send(self: &Arc<Shared>, by: Submitter, request: Request) -> Result<(), GatewayError> {
+        let mut threads = self.threads();
+        if !threads.contains_key(&by) {
+            let max = threads.len();
+            if let Some(first) = self.first.as_ref().filter(|_| max >= FURTHER_IDENTITIES_MAX) {
+                drop(threads);
+                return first.send(by, request);
+            }
+            let way = (max < IDENTITIES_MAX).then(|| Loop::start(Arc::clone(self), by)).flatten();
+            threads.insert(by, way.ok_or(GatewayError::Identities { max })?);
+        }
+        let gathered: &mut Vec<Request> = &mut threads.get_mut(&by).expect("it was started above").gathered;
+        gathered.push(request);
+        if gathered.len() == 1 {
+            // This runs after the connections that are ready now, so their requests share one wake and one frame.
+            let shared = Arc::clone(self);
+            self.connections.get_or_init(Handle::current).spawn(async move { shared.hand_on(by) });
+        }
+        Ok(())
+    }
+
     fn threads(&self) -> MutexGuard<'_, BTreeMap<Submitter, Way>> {
         self.threads.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -224,13 +248,19 @@ impl Gateway {
             clock: LeaderClock::default(),
             connections: OnceLock::new(),
             cpu: None,
+            first: None,
         });
         let room = || Quota::new(waiting_max);
         Gateway { by: Submitter::default(), shared, room: room(), read_room: room(), waiting_max }
     }
 
     /// One for the connections of this runtime, which hands their requests on. It shares the bounds and the clock.
-    pub(crate) fn for_thread(&self, connections: &Handle, cpu: Option<u32>) -> Gateway {
+    pub(crate) fn for_thread(
+        &self,
+        connections: &Handle,
+        cpu: Option<u32>,
+        first: Option<&Gateway>,
+    ) -> Gateway {
         let shared = Shared {
             cluster: self.shared.cluster,
             bulletin: Arc::clone(&self.shared.bulletin),
@@ -239,6 +269,7 @@ impl Gateway {
             clock: self.shared.clock.clone(),
             connections: connections.clone().into(),
             cpu,
+            first: first.map(|first| Arc::clone(&first.shared)),
         };
         Gateway { shared: Arc::new(shared), ..self.clone() }
     }
@@ -365,22 +396,7 @@ impl Gateway {
     }
 
     fn send(&self, request: Request) -> Result<(), GatewayError> {
-        let mut threads = self.shared.threads();
-        if !threads.contains_key(&self.by) {
-            let max = threads.len();
-            let way =
-                (max < IDENTITIES_MAX).then(|| Loop::start(Arc::clone(&self.shared), self.by)).flatten();
-            threads.insert(self.by, way.ok_or(GatewayError::Identities { max })?);
-        }
-        let gathered: &mut Vec<Request> =
-            &mut threads.get_mut(&self.by).expect("it was started above").gathered;
-        gathered.push(request);
-        if gathered.len() == 1 {
-            // This runs after the connections that are ready now, so their requests share one wake and one frame.
-            let (shared, by) = (Arc::clone(&self.shared), self.by);
-            self.shared.connections.get_or_init(Handle::current).spawn(async move { shared.hand_on(by) });
-        }
-        Ok(())
+        self.shared.send(self.by, request)
     }
 }
 
@@ -596,6 +612,9 @@ const SWEPT_EVERY: Duration = Duration::from_millis(5);
 
 const IDLE: Duration = Duration::from_secs(60);
 const IDENTITIES_MAX: usize = 128;
+
+/// Of each gateway but the first.
+const FURTHER_IDENTITIES_MAX: usize = 4;
 
 /// A wake that came to nothing is made up for after so long; so is a caller that went.
 const TURN: Duration = Duration::from_millis(100);

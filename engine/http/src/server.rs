@@ -1,6 +1,7 @@
 //! Accepts connections, and gives each to the thread that has the fewest (B35). One more thread runs the requests
 //! which would hold those up (B30).
 
+use std::cell::OnceCell;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::pin::pin;
@@ -87,8 +88,11 @@ impl Bound {
     /// A thread, or what it runs on, cannot be had.
     pub fn serve(self, faces: &Faces, cpus: &[Option<u32>]) -> io::Result<Serving> {
         let aside = TaskThread::start("http-aside", Arc::clone(&faces.gate), None)?;
+        let first = OnceCell::new();
         let routes = |handle: &Handle, cpu: Option<u32>| {
-            let faces = Faces { gateway: faces.gateway.for_thread(handle, cpu), ..faces.clone() };
+            let gateway = faces.gateway.for_thread(handle, cpu, first.get());
+            first.get_or_init(|| gateway.clone());
+            let faces = Faces { gateway, ..faces.clone() };
             Routes(router(faces.clone()), Some(Arc::new(faces)))
         };
         self.spawn(&routes, cpus, Some(aside), Arc::clone(&faces.gate), faces.limits)

@@ -1,6 +1,6 @@
 //! Each identity may do what the list says, and its events and keys are its own.
 
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 
 use assize_client::{ClientError, NewEvent};
 use assize_http::ROUTES;
@@ -9,7 +9,7 @@ use assize_wire::EventKey;
 use assize_wire::outcome::Status;
 use serde_json::json;
 
-use super::{Authority, is_audited, replace};
+use super::{Authority, LOOPBACK, Protocol, Stream, is_audited, replace, socket};
 use crate::cluster::{Cluster, Running};
 use crate::ctl::{ctl, ctl_document, ctl_json};
 use crate::faces::{adjust_body, ask_with};
@@ -97,6 +97,44 @@ fn s4_s25_each_route_needs_its_right_and_no_secret_is_written_down() {
     for secret in identities.iter().map(|(.., token)| token.as_str()).chain(marked) {
         assert!(!said.contains(secret) && !shown.contains(secret), "{secret}");
     }
+}
+
+#[test]
+fn b35_a_further_thread_leaves_most_identities_to_the_first() {
+    let cpus: Vec<u32> = assize::doctor::allowed_cpus().iter().take(2).map(|cpu| cpu.0).collect();
+    let site = Site::formatted(Settings { http: format!("cpus = {cpus:?}"), ..Settings::small() });
+    let authority = Authority::new();
+    let tokens: Vec<String> =
+        (0..7).map(|till| authority.grant(&format!("till{till}"), &["submit inventory"])).collect();
+    authority.secure(&site);
+    let engine = site.start();
+    let identity = authority.identity("authority");
+    // Each thread gets one of two connections.
+    let mut both = [(); 2].map(|()| {
+        BufReader::new(Stream::tls(socket(&engine.http()), &identity, (0, LOOPBACK), Protocol::Http).unwrap())
+    });
+    let body = adjust_body(1, 1).to_string();
+    for token in &tokens {
+        for stream in &mut both {
+            let head = "POST /v1/events HTTP/1.1\r\nhost: assize\r\ncontent-type: application/json";
+            let request = format!(
+                "{head}\r\nauthorization: Bearer {token}\r\ncontent-length: {}\r\n\r\n{body}",
+                body.len()
+            );
+            stream.get_mut().write_all(request.as_bytes()).unwrap();
+            let head: Vec<String> =
+                stream.lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+            assert!(head[0].starts_with("HTTP/1.1 200"), "{head:?}");
+            let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")).unwrap();
+            stream.read_exact(&mut vec![0; length.parse().unwrap()]).unwrap();
+        }
+    }
+    let tasks = std::fs::read_dir(format!("/proc/{}/task", engine.id())).unwrap();
+    let names = tasks.filter_map(|task| std::fs::read_to_string(task.ok()?.path().join("comm")).ok());
+    let gateways = names.filter(|name| name == "gateway\n").count();
+    assert_eq!(gateways, if cpus.len() == 2 { 7 + 4 } else { 7 });
+    drop(both);
+    engine.stop();
 }
 
 #[test]
