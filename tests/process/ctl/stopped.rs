@@ -148,6 +148,30 @@ fn a_checkpoint_is_listed_and_read_back() {
     );
 }
 
+#[test]
+fn e8_one_wrong_bit_in_the_keys_is_not_called_a_loss() {
+    let site = Site::formatted(Settings::with_checkpoints(vec![vec![0, 1]]));
+    let engine = site.start();
+    let data = site.data();
+    let mut client = engine.client();
+    let events: Vec<_> = (0..500).map(|item| adjust(1 + item, 1)).collect();
+    while !engine.said().contains("a checkpoint is active") {
+        client.submit(&events).expect("answers");
+    }
+    drop(client);
+    engine.stop();
+    let records = ctl_json(&["wal", "dump", "--data", path(&data)], 0);
+    let keys = records.iter().find(|record| record["kind"] == "keys").expect("keys");
+    let number = |name: &str| keys[name].as_u64().expect("a number");
+    let segment = data.join(format!("log-{:05}/segment-{:016x}", number("log"), number("segment")));
+    flip(&segment, number("offset") + 140);
+    let told = String::from_utf8(ctl(&["wal", "verify", "--data", path(&data)], 11).stdout).expect("text");
+    assert!(told.contains("A start may repair this") && !told.contains("LOST"), "{told}");
+    let said = String::from_utf8(ctl(&["digest", "--data", path(&data)], 4).stderr).expect("text");
+    assert!(said.contains("A start may repair this") && !said.contains("is lost"), "{said}");
+    site.start().stop();
+}
+
 fn change(engine: &Engine, order: usize, delta: i64) -> Value {
     let adjust = serde_json::json!({"adjust": {"item": "item:1:7", "delta": delta, "reason": 0}});
     let body = serde_json::json!({"domain": "inventory", "event": adjust});

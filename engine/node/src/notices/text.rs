@@ -24,7 +24,13 @@ fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: 
         true => {
             "Its peers are asked for a copy again and again. `assize rebuild` replaces all that it stores"
         }
-        false => "This replica has no peers: take a backup of what is whole, or restore a backup that has it",
+        false if holds == "outcomes" => {
+            "This replica has no peers: take a backup of what is whole, or restore a backup that has it"
+        }
+        false => {
+            "This replica has no peers, so it stops when an event needs that record, and no backup can be taken without \
+             it. Keep your backups, and restore one if it stops"
+        }
     };
     format!(
         "a bad block in log {log} ({holds}), segment {segment}, offset {offset} cannot be repaired. It held {fault}. Only what \

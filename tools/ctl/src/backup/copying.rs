@@ -163,9 +163,10 @@ pub(super) fn copy(
                 return Ok((Copied { bytes, shared_bytes, copied_bytes }, copy, recovered));
             }
             // It may be the replica itself that has lost something: then it is lost each time.
-            Err(error @ Ended::Recovery(RecoveryError::Lost { .. } | RecoveryError::Rebuild { .. }))
-                if runs =>
-            {
+            Err(
+                error @ (Ended::Recovery(RecoveryError::Lost { .. } | RecoveryError::Rebuild { .. })
+                | Ended::Unreadable(_)),
+            ) if runs => {
                 lost = Some(error);
             }
             Err(error) => return Err(error),

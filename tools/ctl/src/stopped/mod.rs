@@ -28,7 +28,7 @@ use assize_device::ReadOnlyDirectory;
 use assize_device::directory::BACKUP_FILE;
 use assize_domain::DomainRegistry;
 use assize_node::agreed::Agreed;
-use assize_node::boot::{SlotReader, peers_of};
+use assize_node::boot::{SlotReader, peers_of, scan_at_start};
 use assize_node::retrace::{OfflineDisk, Retrace};
 use assize_setup::config::Memory;
 use assize_shards::{PanicGuard, Published};
@@ -53,6 +53,9 @@ use crate::exit::{Ended, Exit};
 use crate::superblock::find_directory;
 
 type Scan = fn(&mut dyn SegmentReader, &Superblock, LogId, Peers) -> Result<LogScan, RecoveryError>;
+
+const MAY_BE_REPAIRED: &str = "A start may repair this, so restore no backup yet: a running replica corrects one wrong bit \
+    by itself, and fetches more from its peers. Its log then says `block-repaired`, or else `bad-block`";
 
 /// Reads a log whole, but old outcomes by their contents as a start does: no state depends on those.
 pub(crate) fn scan_without_old_outcomes(
@@ -113,8 +116,18 @@ impl Replica {
             RecoveryError::Lost { losses } | RecoveryError::Rebuild { losses } if self.is_backup() => {
                 BackupError::Decayed { backup: self.directory.root().to_owned(), losses }.into()
             }
+            RecoveryError::Lost { losses } | RecoveryError::Rebuild { losses } if self.passes_start() => {
+                Ended::Unreadable(format!("{}. {MAY_BE_REPAIRED}", losses[0]))
+            }
             error => error.into(),
         })
+    }
+
+    /// Whether a start misses no record. It knows older ones by their segments' contents, and corrects a bit (E8).
+    fn passes_start(&self) -> bool {
+        let peers = peers_of(self.agreed.replicas, &self.superblock);
+        let scans = self.scan_by(scan_at_start);
+        scans.is_ok_and(|scans| judge(scans, &self.superblock, &mut AcceptRead::parse, peers).is_ok())
     }
 
     /// Reads a chunk of outcomes. Of a damaged one it tells the operator, and returns the same words.

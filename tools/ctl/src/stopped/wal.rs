@@ -7,7 +7,7 @@ use assize_wal::{Entry, LogIdentity};
 use assize_wire::LogId;
 use serde_json::{Value, json};
 
-use super::{Replica, known_chosen};
+use super::{MAY_BE_REPAIRED, Replica, known_chosen};
 use crate::cli::{Wal, WalCommand};
 use crate::exit::{Ended, Exit};
 use crate::print::{Printer, Table};
@@ -125,8 +125,11 @@ fn described(entry: &Entry) -> (&'static str, Vec<(&'static str, Value)>) {
 }
 
 /// What a start makes of the end of a log, in words.
-fn what_follows(decision: LogDecision) -> &'static str {
+fn what_follows(decision: LogDecision, may_be_repaired: bool) -> &'static str {
     match decision {
+        LogDecision::LostBelowCut | LogDecision::LostFlushed if may_be_repaired => {
+            "DAMAGED: not read from here on"
+        }
         LogDecision::Whole => "nothing",
         LogDecision::IgnoreVoid => "records that an earlier start made void",
         // What a recycled segment held before looks like this, too, where the log ends within one of its records.
@@ -140,6 +143,10 @@ fn what_follows(decision: LogDecision) -> &'static str {
 
 fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let scans = replica.scan()?;
+    let is_cut_short =
+        |scan: &LogScan| matches!(scan.decision(), LogDecision::LostBelowCut | LogDecision::LostFlushed);
+    let is_damaged = scans.iter().any(|scan| is_cut_short(scan) || !scan.gaps.is_empty());
+    let may_be_repaired = is_damaged && !replica.is_backup() && replica.passes_start();
     let mut table =
         Table::new(&["log", "of", "records", "segments", "end at byte", "what follows", "damaged copies"]);
     let (mut logs, mut gaps) = (Vec::new(), Vec::new());
@@ -151,7 +158,7 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
             scan.records.len().to_string(),
             scan.found.len().to_string(),
             scan.end.offset.to_string(),
-            what_follows(scan.decision()).to_owned(),
+            what_follows(scan.decision(), may_be_repaired).to_owned(),
             scan.twins_damaged.to_string(),
         ];
         logs.push(json!({
@@ -174,7 +181,13 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
         Err(error) => return Err(error.into()),
     };
     let mut notes: Vec<String> = gaps.clone();
-    notes.extend(losses.iter().map(|loss| format!("LOST: {loss}")));
+    if may_be_repaired {
+        // The other losses only follow from the first.
+        notes.extend(losses.first().map(|loss| format!("DAMAGED: {loss}")));
+        notes.push(MAY_BE_REPAIRED.to_owned());
+    } else {
+        notes.extend(losses.iter().map(|loss| format!("LOST: {loss}")));
+    }
     let damaged =
         recovered.as_ref().map_or(0, |recovered| recovered.damaged.len() + recovered.doubtful.len());
     if let Some(recovered) = &recovered {
@@ -192,6 +205,7 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let verdict = if whole { "every log is whole" } else { "NOT everything is whole" };
     let value = json!({
         "whole": whole, "logs": logs, "gaps": gaps, "losses": losses, "slots_in_doubt": damaged,
+        "may_be_repaired": may_be_repaired,
         "accepted_through": recovered.as_ref().map(|recovered| recovered.accepted_through.0),
         "chosen_through": recovered.as_ref().map(|recovered| known_chosen(recovered, &replica.agreed).0),
     });
