@@ -4,10 +4,12 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
+use assize_test_support::wait::wait_until;
+use rustix::net::{RecvFlags, recv};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Running};
-use crate::engine::Engine;
+use crate::engine::{DEADLINE, Engine};
 use crate::faces::{Answer, adjust_body, ask, ask_until, ask_with, post, read_answer};
 use crate::healing::limits::rise;
 use crate::http_limits::{connect, held_open, limited};
@@ -18,13 +20,20 @@ const ITEM: &str = "/v1/entities/inventory/item:1:1";
 
 /// Asks, and leaves the answer in the socket. `line` is a method and a path.
 fn begin(engine: &Engine, line: &str, body: &str) -> TcpStream {
-    let mut stream = connect(engine);
+    begin_on(connect(engine), line, body)
+}
+
+fn begin_on(mut stream: TcpStream, line: &str, body: &str) -> TcpStream {
     let request = format!(
         "{line} HTTP/1.1\r\nhost: assize\r\nconnection: close\r\n{JSON}content-length: {}\r\n\r\n{body}",
         body.len()
     );
     stream.write_all(request.as_bytes()).expect("asking");
     stream
+}
+
+fn has_answer(stream: &TcpStream) -> bool {
+    recv(stream, &mut [0], RecvFlags::PEEK | RecvFlags::DONTWAIT).is_ok_and(|(bytes, _)| bytes > 0)
 }
 
 /// The replica finds all these requests at once, in this order.
@@ -69,17 +78,12 @@ fn b30_queries_that_get_no_turn_are_refused_and_keep_no_other_kind_out() {
     engine.wait_until_said("\nhttp ", 1);
     ask_until(&engine, "/v1/status", |status| status.status == 200);
     let query = json!({"domain": "inventory", "entities": ["item:1:1"]}).to_string();
-    let mut waiting = Vec::new();
-    for _ in 0..28 {
-        let mut stream = held_open(&engine);
-        let request = format!(
-            "POST /v1/queries HTTP/1.1\r\nhost: assize\r\n{JSON}content-length: {}\r\n\r\n{query}",
-            query.len()
-        );
-        stream.write_all(request.as_bytes()).expect("asking");
-        waiting.push(stream);
-    }
-    let refused = ask_with(&engine, "POST", "/v1/queries", JSON, &query);
+    let line = "POST /v1/queries";
+    let mut streams: Vec<TcpStream> = (0..28).map(|_| begin_on(held_open(&engine), line, &query)).collect();
+    // This connection crowds the replica. An earlier query that it has not read yet may be the one that it refuses.
+    streams.push(begin(&engine, line, &query));
+    let answered = wait_until(DEADLINE, || streams.iter().position(has_answer)).expect("one is refused");
+    let refused = read_answer(&mut streams[answered]);
     assert_eq!(refused.json()["title"], "Too much under way", "{}", refused.body);
     assert_eq!(ask(&engine, "GET", "/v1/status").status, 200);
     assert_eq!(ask_with(&engine, "POST", "/v1/events/check", JSON, &add_one(1).to_string()).status, 200);
