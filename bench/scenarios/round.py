@@ -4,7 +4,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
@@ -75,5 +75,11 @@ def load(cluster: Replicas, seconds: float, options: str) -> Figures:
 
 def cpu_ns(cluster: Replicas, thread: str = "") -> int:
     """The CPU time of the replicas' threads whose names end so."""
-    tasks = (task for process in cluster.running.values() for task in Path(f"/proc/{process.pid}/task").iterdir())
-    return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks if (task / "comm").read_text().strip().endswith(thread))
+    spent_ns = 0
+    for process in cluster.running.values():
+        for task in Path(f"/proc/{process.pid}/task").iterdir():
+            # The kernel's workers of a ring end when they are idle.
+            with suppress(FileNotFoundError, ProcessLookupError):
+                if (task / "comm").read_text().strip().endswith(thread):
+                    spent_ns += int((task / "schedstat").read_text().split()[0])
+    return spent_ns
