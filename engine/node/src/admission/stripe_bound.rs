@@ -52,6 +52,10 @@ impl StripeBound {
 
     /// Of events that name at most so many entities.
     pub(super) fn events(&self, entities: usize) -> u32 {
+        // Each request asks this, and a division takes long.
+        if self.least == u32::MAX {
+            return u32::MAX;
+        }
         let bytes = |changes: u64| OUTCOME_BYTES_MAX + RUN_BYTES_MAX as u64 + changes;
         let changes: u64 = changes_bytes(entities, self.state_bytes).min(self.changes_bytes_max);
         (u64::from(self.least) * bytes(self.changes_bytes_max) / bytes(changes))
