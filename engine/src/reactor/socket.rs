@@ -214,8 +214,15 @@ impl Socket {
             return;
         }
         self.filled += bytes;
+        let is_cramped = self.filled == self.input.len()
+            && matches!(self.owner, Owner::Client(_))
+            && Frame::begins_as(&self.input, FrameKind::Submit);
         if self.filled >= self.needed {
             self.give(core);
+        }
+        // What does not fit waits for the core's next long step, and then misses the stripe of the events before it.
+        if is_cramped && !self.held && self.input.len() < GROWN_INPUT_BYTES_MAX {
+            self.input.resize((2 * self.input.len()).min(GROWN_INPUT_BYTES_MAX), 0);
         }
     }
 
@@ -353,6 +360,9 @@ const SEALED_AT_ONCE_BYTES: usize = 4 << 20;
 
 /// What one connection may receive at once before a larger frame is announced.
 const INPUT_BYTES: usize = 16 << 10;
+
+/// The same for a client whose events keep filling that. One large request of events takes as much.
+const GROWN_INPUT_BYTES_MAX: usize = 256 << 10;
 
 /// Frames of peers missing more than this are received where they are to stay.
 const LANDING_FROM_BYTES: usize = 8 << 10;
