@@ -1,23 +1,20 @@
 """How an old and busy cluster heals: a new disk, flipped bits, and millions of timers."""
 
-import asyncio
-import json
 import os
 import random
 import shutil
 import signal
 import struct
 import subprocess
-import threading
 import time
 from collections.abc import Iterator
-from contextlib import suppress
 from http.client import HTTPConnection
 from pathlib import Path
 
 from launcher.checks import require
 from launcher.replicas import HOST, Replicas
 
+from .distance import start_behind_proxies
 from .loads import ballots
 from .round import Cases, Figures, Round, load
 from .state import FILLING, SAME_ITEMS, fill, peak, restart
@@ -26,31 +23,6 @@ from .state import FILLING, SAME_ITEMS, fill, peak, restart
 def logs_of_state(cluster: Replicas, at: int) -> list[Path]:
     """All but that of stripes."""
     return sorted((cluster.folder / f"data-{at}").glob("log-*"))[1:]
-
-
-class Delay:
-    """Proxies that hold each byte back for so many seconds. The kernel's netem would need root and a module."""
-
-    seconds = 0.0
-
-    def __init__(self, ports: dict[int, int]) -> None:
-        self.ports, self.loop = ports, asyncio.new_event_loop()
-        for port in ports:
-            self.loop.run_until_complete(asyncio.start_server(self.serve, HOST, port, limit=1 << 22))
-        threading.Thread(target=self.loop.run_forever, daemon=True).start()
-
-    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        try:
-            back, forth = await asyncio.open_connection(HOST, self.ports[writer.get_extra_info("sockname")[1]], limit=1 << 22)
-        except OSError:
-            return writer.close()
-        await asyncio.gather(self.carry(reader, forth), self.carry(back, writer))
-
-    async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with suppress(OSError):
-            while piece := await reader.read(1 << 22):
-                self.loop.call_later(self.seconds, writer.write, piece)
-        self.loop.call_later(self.seconds, writer.close)
 
 
 def new_disk(cluster: Replicas, lost: int) -> Figures:
@@ -90,12 +62,7 @@ def rejoin(run: Round, *, items: int = 5_000_000, keys: int = 30_000_000) -> Cas
         yield "near: at half the rate", new_disk(cluster, lost)
         running.send_signal(signal.SIGINT)
         cluster.report(running)
-        delay = Delay({cluster.port(at, "proxy"): cluster.port(at, "federation") for at in range(3)})
-        cluster.changes.append(f"federation.replicas = {json.dumps(cluster.addresses('proxy', range(3)).split(','))}")
-        for at in range(3):
-            cluster.kill(at)
-            cluster.start(at)
-        cluster.await_ready()
+        delay = start_behind_proxies(cluster)
         for ms in (0, 50):
             delay.seconds = ms / 2000
             yield f"far: {ms} ms", new_disk(cluster, (cluster.leader() + 1) % 3)

@@ -21,11 +21,11 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import applications, archive, clients, counts, flood, frozen, healing, host, ledger, loads, modules, peers, rest, shop, state, sweep
+from . import applications, archive, clients, counts, distance, flood, frozen, healing, host, ledger, loads, modules, peers, rest, shop, state, sweep
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
-    *(loads.rates, loads.connections, loads.failover, loads.cores, loads.conditions, loads.tls, loads.soak, flood.flood),
+    *(loads.rates, loads.connections, loads.failover, distance.distant, loads.cores, loads.conditions, loads.tls, loads.soak, flood.flood),
     *(state.recovery, state.aged, state.large, state.cold, state.merge, state.members, sweep.sweep),
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
     *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, frozen.frozen, clients.callers, clients.latency),

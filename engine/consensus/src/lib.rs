@@ -19,6 +19,7 @@ mod accept;
 mod accept_budget;
 mod catch_up;
 mod chain;
+mod counting;
 mod docket;
 mod effect;
 mod election;

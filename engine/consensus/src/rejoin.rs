@@ -161,6 +161,9 @@ impl Docket {
 
     fn forget_votes_of(&mut self, peer: ReplicaId) {
         self.disks.asking.remove(peer);
+        if peer == self.promised.replica() {
+            self.leader_accepted = Slot::ZERO;
+        }
         let chosen = self.chosen;
         match &mut self.state {
             State::Following => {}

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use assize_consensus::{CheckpointAfter, DocketConfig, Heir, Role};
 use assize_wire::peer::{DocketMessage, Generations};
-use assize_wire::{ReplicaId, Slot, StreamTime, StripeId};
+use assize_wire::{EngineVersion, ReplicaId, Slot, StreamTime, StripeId};
 
 use crate::replica::{Outgoing, Replica, SHARDS};
 use crate::rng::Rng;
@@ -237,6 +237,9 @@ impl World {
         for (at, peer) in [(a, b), (b, a)] {
             let disk = self.replicas[peer].generation();
             if let Some(docket) = &mut self.replicas[at].docket {
+                // Replica 2 has an older program, as its peers see it.
+                let version = if peer == 2 { EngineVersion::V8 } else { EngineVersion::V9 };
+                docket.handle_peer_version(ReplicaId(peer as u8), version);
                 docket.handle_connected(ReplicaId(peer as u8), disk);
             }
             self.settle(at);

@@ -3,7 +3,7 @@
 use std::hash::{Hash, Hasher};
 
 use assize_wire::peer::DocketMessage;
-use assize_wire::{Ballot, ReplicaId, Slot};
+use assize_wire::{Ballot, EngineVersion, ReplicaId, Slot};
 use stateright::{Model, Property};
 
 use crate::change::Change;
@@ -31,6 +31,8 @@ pub(crate) struct Bounds {
     pub leases: bool,
     /// What a leader may do to the voters.
     pub change: Change,
+    /// Whether followers get the leader's reports, and count them (P14).
+    pub counting: bool,
 }
 
 /// The model: what may happen, and what is known of it already.
@@ -143,9 +145,15 @@ impl Model for Cluster {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let Bounds { leases, change, .. } = self.bounds;
+        let Bounds { leases, change, counting, .. } = self.bounds;
+        let version = if counting { EngineVersion::V9 } else { EngineVersion::V8 };
         let start = |at: usize| {
-            Shared::new(Replica::new(ReplicaId(change.ids()[at % change.ids().len()]), leases, change))
+            Shared::new(Replica::new(
+                ReplicaId(change.ids()[at % change.ids().len()]),
+                leases,
+                change,
+                version,
+            ))
         };
         let places = std::array::from_fn(start);
         vec![State { change, places, sent: Vec::new(), ballots: 0, crashes: 0, damages: 0, abdications: 0 }]

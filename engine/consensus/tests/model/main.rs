@@ -4,8 +4,8 @@
 //!
 //! The test runs small bounds; `ASSIZE_DOCKET_MODEL=full` the ones of `.ci/run model` (minutes: 116 million states with
 //! two slots, three ballots, a crash, a damaged record and an abdication at once), and
-//! `ASSIZE_DOCKET_MODEL=slots,ballots,crashes,damages,abdications,slow,heartbeats,leases,change` any others, for as
-//! long as they take.
+//! `ASSIZE_DOCKET_MODEL=slots,ballots,crashes,damages,abdications,slow,heartbeats,leases,change,counting` any others,
+//! for as long as they take.
 
 mod change;
 mod cluster;
@@ -22,19 +22,28 @@ use cluster::{Bounds, Cluster};
 use stateright::{Checker, Model};
 
 /// Slots, ballots, crashes, damaged records, abdications; whether writes take time; whether there are heartbeats, and
-/// leases; the change of the voters, by its place in [`Change::ALL`].
-const SMALL: [&str; 8] = [
-    "2,2,1,1,1,0,0,0,0",
-    "1,2,0,0,1,0,1,0,0",
-    "2,3,0,0,0,0,0,0,0",
-    "1,2,0,0,0,1,0,0,0",
-    "1,2,0,0,0,0,1,1,0",
-    "2,1,0,0,0,0,0,0,1",
-    "2,2,0,0,0,0,0,0,2",
-    "2,2,0,0,0,0,0,0,3",
+/// leases; the change of the voters, by its place in [`Change::ALL`]; whether followers count.
+const SMALL: [&str; 11] = [
+    "2,2,1,1,1,0,0,0,0,0",
+    "1,2,0,0,1,0,1,0,0,0",
+    "2,3,0,0,0,0,0,0,0,0",
+    "1,2,0,0,0,1,0,0,0,0",
+    "1,2,0,0,0,0,1,1,0,0",
+    "2,1,0,0,0,0,0,0,1,0",
+    "2,2,0,0,0,0,0,0,2,0",
+    "2,2,0,0,0,0,0,0,3,0",
+    "2,2,0,0,0,0,0,0,0,1",
+    "1,2,0,0,0,1,0,0,0,1",
+    "2,1,0,0,0,0,0,0,1,1",
 ];
-const FULL: [&str; 5] =
-    ["2,3,1,1,1,0,0,0,0", "1,2,1,0,0,0,1,1,0", "2,1,1,0,0,0,0,0,1", "2,2,1,0,0,0,0,0,2", "2,2,1,0,0,0,0,0,3"];
+const FULL: [&str; 6] = [
+    "2,2,1,1,1,0,0,0,0,1",
+    "2,3,1,1,1,0,0,0,0,0",
+    "1,2,1,0,0,0,1,1,0,0",
+    "2,1,1,0,0,0,0,0,1,0",
+    "2,2,1,0,0,0,0,0,2,0",
+    "2,2,1,0,0,0,0,0,3,0",
+];
 
 #[test]
 fn no_order_of_events_breaks_agreement_or_loses_a_choice() {
@@ -60,9 +69,10 @@ fn check(bounds: Bounds) {
 
 fn parse(text: &str) -> Bounds {
     let numbers: Vec<u8> = text.split(',').map(|part| part.trim().parse().expect("a number")).collect();
-    let [slots, ballots, crashes, damages, abdications, slow, heartbeats, leases, change] = numbers[..]
+    let [slots, ballots, crashes, damages, abdications, slow, heartbeats, leases, change, counting] =
+        numbers[..]
     else {
-        panic!("ASSIZE_DOCKET_MODEL={text}: nine numbers are accepted, or full");
+        panic!("ASSIZE_DOCKET_MODEL={text}: ten numbers are accepted, or full");
     };
     Bounds {
         slots: u64::from(slots),
@@ -74,5 +84,6 @@ fn parse(text: &str) -> Bounds {
         heartbeats: heartbeats != 0,
         leases: leases != 0,
         change: Change::ALL[usize::from(change)],
+        counting: counting != 0,
     }
 }

@@ -6,7 +6,7 @@ use std::hash::Hash;
 use assize_consensus::{CheckpointAfter, Docket, DocketConfig, Effect, LeaseOver, LogTip, Proposal, Role};
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Chosen, DocketMessage, Generation};
-use assize_wire::{Ballot, Hash as Blake3, Members, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, EngineVersion, Hash as Blake3, Members, ReplicaId, Slot, StreamTime};
 
 use crate::change::Change;
 use crate::disk::{Block, Disk, Record};
@@ -26,6 +26,8 @@ pub(crate) struct Replica {
     pub id: ReplicaId,
     change: Change,
     leases: bool,
+    /// The highest that the programs of its peers speak.
+    version: EngineVersion,
     docket: Docket,
     disk: Disk,
     /// In the order in which they complete.
@@ -51,19 +53,20 @@ pub(crate) enum Message {
 
 impl Replica {
     /// It was started long ago.
-    pub(crate) fn new(id: ReplicaId, leases: bool, change: Change) -> Replica {
+    pub(crate) fn new(id: ReplicaId, leases: bool, change: Change, version: EngineVersion) -> Replica {
         let mut disk = Disk::new();
         if let Some(list) = change.first_list() {
             let (manifest, hash) = (&list.ordered().manifest, list.ordered().hash);
             disk.checkpoint = LogTip { slot: manifest.slot, hash, time: manifest.time };
             (disk.promised, disk.list) = (Ballot::opening(list.number), Some(list));
         }
-        let docket = start(id, leases, change, &disk);
+        let docket = start(id, leases, change, version, &disk);
         let (given, fresh) = (BTreeSet::new(), leases);
         let mut replica = Replica {
             id,
             change,
             leases,
+            version,
             docket,
             disk,
             writes: Vec::new(),
@@ -159,6 +162,9 @@ impl Replica {
             DocketMessage::Promise { ballot, .. } => {
                 *ballot != self.docket.promised() || role != Role::Candidate
             }
+            DocketMessage::Accepted { ballot, slot } if ballot.replica() != self.id => {
+                *ballot < promised || knows(*slot)
+            }
             DocketMessage::Accepted { ballot, slot } => *ballot != self.docket.ballot() || knows(*slot),
             DocketMessage::Handover { ballot } => *ballot < promised,
             DocketMessage::Fetched { chosen, .. } => knows(chosen.slot),
@@ -230,7 +236,7 @@ impl Replica {
             *block = Block::Unreadable;
         }
         self.disk.begin();
-        self.docket = start(self.id, self.leases, self.change, &self.disk);
+        self.docket = start(self.id, self.leases, self.change, self.version, &self.disk);
         self.fresh = self.leases;
         self.told.clear();
     }
@@ -304,7 +310,7 @@ impl Replica {
     }
 }
 
-fn start(id: ReplicaId, leases: bool, change: Change, disk: &Disk) -> Docket {
+fn start(id: ReplicaId, leases: bool, change: Change, version: EngineVersion, disk: &Disk) -> Docket {
     let config = DocketConfig {
         replica: id,
         first: Members::first(3, 1),
@@ -314,6 +320,7 @@ fn start(id: ReplicaId, leases: bool, change: Change, disk: &Disk) -> Docket {
     };
     let mut docket = Docket::new(config, disk.recover());
     for peer in change.ids().iter().copied().map(ReplicaId).filter(|peer| *peer != id) {
+        docket.handle_peer_version(peer, version);
         docket.handle_connected(peer, Generation::NONE);
     }
     docket

@@ -2,6 +2,7 @@
 
 mod bench;
 mod catch_up;
+mod counting;
 mod election;
 mod follower;
 mod hand_over;

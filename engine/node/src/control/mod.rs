@@ -336,6 +336,7 @@ impl Control {
         }
         // What a peer sends that speaks no older version may be of the newer one (V4).
         self.docket.is_locked_for(has.speaks.lowest);
+        self.docket.handle_peer_version(peer, has.speaks.highest);
         let mut met = Generations::default();
         met.learn(peer, generation);
         self.docket.handle_generations(&met);
