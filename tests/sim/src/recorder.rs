@@ -297,6 +297,9 @@ impl Recorder {
         }
         self.decayed |= self.damaged;
         self.doubtful_from = recovered.doubtful.first().map(|doubtful| doubtful.slot);
+        if let Some(slot) = self.doubtful_from {
+            trace!("    is in doubt from slot {slot}");
+        }
         if let Some(at) = recovered.checkpoint.as_ref().map(|checkpoint| checkpoint.at) {
             let through = at.slot.0 as usize;
             let held = |slots: &[Arc<LoggedSlot>]| {

@@ -32,7 +32,12 @@ fn r5_who_was_away_and_lacks_it_stops_at_that_slot() {
         world.keep_down();
         let away = 2;
         for at in [0, 1] {
+            let formed = world.cluster.replicas[at].watermarks().formed;
             upgrade(&mut world, at);
+            // The kill may have torn a write. Until that slot is chosen, an election needs all three (L5).
+            world.run_until_acting("it is past its last write", 20_000, |world| {
+                world.cluster.replicas[at].watermarks().published > formed
+            });
             world.run(200);
         }
         assert_eq!(world.checkers.model.logic, VERSION, "one that can be reached lacks it");
