@@ -21,7 +21,25 @@ from pathlib import Path
 
 from launcher.checks import Failure
 
-from . import applications, archive, clients, counts, distance, flood, frozen, healing, host, ledger, loads, modules, peers, rest, shop, state, sweep
+from . import (
+    applications,
+    archive,
+    clients,
+    counts,
+    distance,
+    flood,
+    frozen,
+    healing,
+    host,
+    ledger,
+    loads,
+    modules,
+    peers,
+    rest,
+    shop,
+    state,
+    sweep,
+)
 from .round import TARGET, TOP, Cases, Figures, Round
 
 SCENARIOS: list[Callable[..., Cases]] = [
