@@ -22,7 +22,7 @@ pub(crate) fn connect(engine: &Engine) -> TcpStream {
     stream
 }
 
-fn send(engine: &Engine, text: &str) -> Answer {
+pub(crate) fn send(engine: &Engine, text: &str) -> Answer {
     let mut stream = connect(engine);
     stream.write_all(text.as_bytes()).expect("asking");
     read_answer(&mut stream)

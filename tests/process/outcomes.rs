@@ -18,6 +18,7 @@ use socket2::{Domain, Socket, Type};
 use crate::cluster::{Cluster, Running};
 use crate::engine::{DEADLINE, Engine};
 use crate::faces::{ask, ask_until, read_answer};
+use crate::http_limits::send;
 use crate::load::{adjust, inventory, item_of};
 use crate::site::{Settings, Site};
 
@@ -354,9 +355,7 @@ fn l9_a_place_that_is_not_kept_any_more_is_said_to_be_gone() {
         assert!(Instant::now() < until, "nothing is given up:\n{}", engine.said());
         sent.send_once(&mut client, 2_000);
     }
-    let answer = ask(&engine, "GET", &format!("/v1/outcomes?from={first}"));
-    assert_eq!(answer.status, 410, "{}", answer.body);
-    let oldest = answer.json()["oldest"].as_str().expect("where to go on").to_owned();
+    let mut oldest = oldest_after_gone(&engine, &first);
     let (more, problem) = slow.all();
     rows.extend(more);
     let problem = problem.expect("it was too late");
@@ -375,9 +374,18 @@ fn l9_a_place_that_is_not_kept_any_more_is_said_to_be_gone() {
     assert_eq!(places(&rows), all[..places(&rows).len()]);
     let begin = problem["oldest"].as_str().and_then(|oldest| oldest.parse::<u64>().ok()).expect("a slot");
     assert!(begin > rows[rows.len() - 1].place.0, "{begin} after {:?}", rows[rows.len() - 1].place);
-    let (kept, end) = Feed::lines(&engine, &format!("from={oldest}&follow=false")).all();
-    assert_eq!(end, None);
-    let oldest: u64 = oldest.parse().expect("a slot");
+    let kept: Vec<Row> = loop {
+        let path = format!("/v1/outcomes?from={oldest}&follow=false");
+        let answer = send(&engine, &format!("GET {path} HTTP/1.0\r\nhost: assize\r\n\r\n"));
+        // The checkpoint of the last events may have given up more since. Only that excuses a refusal.
+        let later = oldest_after_gone(&engine, &first);
+        if later == oldest {
+            assert_eq!(answer.status, 200, "{}", answer.body);
+            break answer.body.lines().map(Row::parse).collect();
+        }
+        assert!(later > oldest, "the oldest slot fell from {oldest} to {later}");
+        oldest = later;
+    };
     let from = all.partition_point(|place| place.0 <= oldest);
     assert_eq!(places(&kept), all[from..]);
     // A start knows it as well, and never less than is kept by right.
@@ -387,6 +395,13 @@ fn l9_a_place_that_is_not_kept_any_more_is_said_to_be_gone() {
     let (again, _) = Feed::lines(&engine, "from=oldest&follow=false").all();
     assert!(!again.is_empty() && kept.ends_with(&again), "{} of {} are kept", again.len(), kept.len());
     engine.stop();
+}
+
+/// The slot to go on from, as the refusal of a position that is gone names it.
+fn oldest_after_gone(engine: &Engine, gone: &str) -> u64 {
+    let answer = ask(engine, "GET", &format!("/v1/outcomes?from={gone}"));
+    assert_eq!(answer.status, 410, "{}", answer.body);
+    answer.json()["oldest"].as_str().and_then(|oldest| oldest.parse().ok()).expect("where to go on")
 }
 
 /// Segments that are given up before a place at the beginning is surely gone.
