@@ -409,7 +409,9 @@ impl RecordHeader {
         }
         let payload = &record[RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + self.payload_bytes as usize];
         match self.entry {
-            Entry::Stripe(stripe) if Hash::of(payload) != stripe.hash => Err(RecordFault::StripeHash),
+            Entry::Stripe(stripe) if assize_lanes::hash(payload) != stripe.hash.0 => {
+                Err(RecordFault::StripeHash)
+            }
             _ => Ok(()),
         }
     }

@@ -1,4 +1,5 @@
-//! Eight inputs in the lanes of AVX2. Each is one chunk, and so the root of its own tree.
+//! BLAKE3 in the eight lanes of AVX2: of short inputs, each of which is the root of its own tree, and of the chunks and
+//! parents of a long one.
 //!
 //! The constants and the order of the steps are those of the BLAKE3 specification, section 2.
 
@@ -8,6 +9,8 @@ use core::arch::x86_64::{
     _mm256_slli_epi32, _mm256_srli_epi32, _mm256_unpackhi_epi32, _mm256_unpackhi_epi64,
     _mm256_unpacklo_epi32, _mm256_unpacklo_epi64, _mm256_xor_si256,
 };
+
+use blake3::hazmat::ChainingValue;
 
 cpufeatures::new!(avx2_support, "avx2");
 cpufeatures::new!(avx512_support, "avx512f", "avx512vl");
@@ -24,7 +27,7 @@ macro_rules! rounds {
     )*};
 }
 
-/// Defines the function that takes a block into the chaining values. The counter of a first chunk is 0.
+/// Defines the function that takes a block into the chaining values.
 macro_rules! compress {
     ($name:ident, $features:literal) => {
         #[target_feature(enable = $features)]
@@ -43,8 +46,8 @@ macro_rules! compress {
             for word in 0..4 {
                 state[8 + word] = _mm256_set1_epi32(IV[word].cast_signed());
             }
-            let [a, b, c, d, e, f, g, h] = block.lengths;
-            state[14] = _mm256_setr_epi32(a, b, c, d, e, f, g, h);
+            state[12] = in_lanes(block.counters);
+            state[14] = in_lanes(block.lengths);
             state[15] = _mm256_set1_epi32(block.flags);
             rounds!(state, message: 0 1 2 3 4 5 6);
             for word in 0..8 {
@@ -68,9 +71,13 @@ pub(crate) struct Lanes {
 // SAFETY: whoever calls one knows that the processor has its features.
 type Compress = unsafe fn(&mut [__m256i; 8], &Block<'_>);
 
+pub(crate) type Chunk = [u8; blake3::CHUNK_LEN];
+
 /// One block of each lane.
 struct Block<'a> {
     bytes: [&'a [u8; BLOCK_BYTES]; LANES],
+    /// The numbers of the chunks in their input.
+    counters: [i32; LANES],
     lengths: [i32; LANES],
     flags: i32,
 }
@@ -90,6 +97,18 @@ impl Lanes {
         wide.into_iter().chain([Lanes { compress }]).filter(|_| avx2_support::get())
     }
 
+    /// The chaining values of whole chunks that follow each other from the one with the number `first`.
+    pub(crate) fn hash_chunks(self, chunks: [&Chunk; LANES], first: u32) -> [ChainingValue; LANES] {
+        // SAFETY: `detect` has found AVX2, or there would be no `self`.
+        unsafe { hash_chunks(self, chunks, first) }
+    }
+
+    /// The chaining value of the parent of each pair.
+    pub(crate) fn hash_parents(self, children: &[ChainingValue; 2 * LANES]) -> [ChainingValue; LANES] {
+        // SAFETY: as above.
+        unsafe { hash_parents(self, children) }
+    }
+
     pub(crate) fn hash_each<'a>(
         self,
         inputs: impl Iterator<Item = &'a [u8]>,
@@ -98,7 +117,7 @@ impl Lanes {
         let mut groups = [Group::default(); CHUNK_BLOCKS];
         for (place, input) in inputs.enumerate() {
             let Some(group) = groups.get_mut(last_block(input)) else {
-                found(place, blake3::hash(input).as_bytes());
+                found(place, &crate::hash(input));
                 continue;
             };
             group.inputs[group.count] = input;
@@ -141,16 +160,61 @@ fn hash_group(lanes: Lanes, inputs: &[&[u8]; LANES]) -> [[u8; 32]; LANES] {
     let mut flags = CHUNK_START;
     for block in 0..last {
         let bytes = core::array::from_fn(|lane| &inputs[lane].as_chunks().0[block]);
-        compress(Block { bytes, lengths: [BLOCK_BYTES as i32; LANES], flags });
+        compress(Block { bytes, counters: [0; LANES], lengths: WHOLE, flags });
         flags = 0;
     }
-    compress(Block { bytes: padded.each_ref(), lengths, flags: flags | CHUNK_END | ROOT });
-    transpose(&mut chain);
-    let mut hashes = [[0; 32]; LANES];
-    for (hash, vector) in hashes.iter_mut().zip(chain) {
-        *hash = store(vector);
+    compress(Block {
+        bytes: padded.each_ref(),
+        counters: [0; LANES],
+        lengths,
+        flags: flags | CHUNK_END | ROOT,
+    });
+    values_of(chain)
+}
+
+#[target_feature(enable = "avx2")]
+fn hash_chunks(lanes: Lanes, chunks: [&Chunk; LANES], first: u32) -> [ChainingValue; LANES] {
+    let counters = core::array::from_fn(|lane| first.wrapping_add(lane as u32).cast_signed());
+    let mut chain = IV.map(|word| _mm256_set1_epi32(word.cast_signed()));
+    for block in 0..CHUNK_BLOCKS {
+        let bytes = core::array::from_fn(|lane| &chunks[lane].as_chunks().0[block]);
+        let flags = match block {
+            0 => CHUNK_START,
+            LAST_BLOCK => CHUNK_END,
+            _ => 0,
+        };
+        // SAFETY: `detect` has found the features of this function.
+        unsafe { (lanes.compress)(&mut chain, &Block { bytes, counters, lengths: WHOLE, flags }) };
     }
-    hashes
+    values_of(chain)
+}
+
+#[target_feature(enable = "avx2")]
+fn hash_parents(lanes: Lanes, children: &[ChainingValue; 2 * LANES]) -> [ChainingValue; LANES] {
+    let bytes = core::array::from_fn(|lane| &children.as_flattened().as_chunks().0[lane]);
+    let mut chain = IV.map(|word| _mm256_set1_epi32(word.cast_signed()));
+    let block = Block { bytes, counters: [0; LANES], lengths: WHOLE, flags: PARENT };
+    // SAFETY: `detect` has found the features of this function.
+    unsafe { (lanes.compress)(&mut chain, &block) };
+    values_of(chain)
+}
+
+/// What each lane has come to.
+#[inline]
+#[target_feature(enable = "avx2")]
+fn values_of(mut chain: [__m256i; 8]) -> [[u8; 32]; LANES] {
+    transpose(&mut chain);
+    let mut values = [[0; 32]; LANES];
+    for (value, vector) in values.iter_mut().zip(chain) {
+        *value = store(vector);
+    }
+    values
+}
+
+#[inline]
+#[target_feature(enable = "avx2")]
+fn in_lanes([a, b, c, d, e, f, g, h]: [i32; LANES]) -> __m256i {
+    _mm256_setr_epi32(a, b, c, d, e, f, g, h)
 }
 
 /// The specification's function G. A rotation by whole bytes is one shuffle.
@@ -214,12 +278,15 @@ fn store(vector: __m256i) -> [u8; 32] {
     bytes
 }
 
-const LANES: usize = 8;
+pub(crate) const LANES: usize = 8;
 const BLOCK_BYTES: usize = 64;
 const CHUNK_BLOCKS: usize = 16;
+const LAST_BLOCK: usize = CHUNK_BLOCKS - 1;
+const WHOLE: [i32; LANES] = [BLOCK_BYTES as i32; LANES];
 
 const CHUNK_START: i32 = 1;
 const CHUNK_END: i32 = 2;
+const PARENT: i32 = 4;
 const ROOT: i32 = 8;
 
 const IV: [u32; 8] =

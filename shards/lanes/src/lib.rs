@@ -3,10 +3,17 @@
 //! Choosing such a loop at run time needs unsafe code, which the crates that call them forbid.
 #![no_std]
 
+extern crate alloc;
+
 #[cfg(target_arch = "x86_64")]
 mod avx2;
 #[cfg(target_arch = "x86_64")]
 mod differences;
+#[cfg(target_arch = "x86_64")]
+mod narrow;
+mod tree;
+
+pub use tree::{PartHasher, PieceHasher, hash};
 
 /// Little-endian words that are packed in one go.
 pub type EightWords = [[u8; 8]; 8];

@@ -5,8 +5,8 @@
 
 use alloc::vec::Vec;
 
+use assize_lanes::PartHasher;
 use assize_wire::Hash;
-use assize_wire::checkpoint::ListDigest;
 
 use super::piece::{PieceAt, write_preamble};
 use super::rules::Rules;
@@ -24,8 +24,7 @@ pub(super) struct Digested {
     /// The composed pieces end here. The bytes below `hashed` are hashed.
     composed: usize,
     hashed: usize,
-    /// `None` until the first block is hashed. A short stripe takes one call.
-    hasher: Option<ListDigest>,
+    hasher: PartHasher,
 }
 
 impl Digested {
@@ -64,11 +63,11 @@ impl Digested {
 
     /// Hashes the whole blocks that are composed. Without `keeps` it drops them, and later pieces move.
     pub(super) fn hash_blocks(&mut self, keeps: bool) {
-        let through = self.composed / BLOCK_BYTES * BLOCK_BYTES;
+        let through = PartHasher::bytes_to_add(self.composed);
         if through <= self.hashed {
             return;
         }
-        self.hasher.get_or_insert_default().add(&self.bytes[self.hashed..through]);
+        self.hasher.add(&self.bytes[self.hashed..through]);
         if keeps {
             self.hashed = through;
         } else {
@@ -80,23 +79,12 @@ impl Digested {
 
     /// All pieces are composed. Returns the digest, and the pieces if they were kept.
     pub(super) fn finish(&mut self, keeps: bool) -> (Hash, Evaluated) {
-        let rest = &self.bytes[self.hashed..];
-        let digest = match &mut self.hasher {
-            None => Hash::of(rest),
-            Some(hasher) => {
-                hasher.add(rest);
-                hasher.hash()
-            }
-        };
-        self.hasher = None;
+        let digest = Hash(self.hasher.finish(&self.bytes[self.hashed..]));
         let preamble = core::mem::take(&mut self.preamble);
         let pieces = if keeps { Evaluated::behind(preamble, &mut self.bytes) } else { Evaluated::default() };
         (digest, pieces)
     }
 }
-
-/// Blake3 fills its vector registers only from many chunks that begin at such a boundary.
-const BLOCK_BYTES: usize = 128 << 10;
 
 const LARGE_BYTES: usize = 16 << 10;
 

@@ -19,9 +19,8 @@ pub use restore::{RestoreError, ShardRestore};
 
 use alloc::vec::Vec;
 
-use assize_wire::checkpoint::{
-    ENTITY_HEAD_BYTES, ListDigest, PART_HEAD_BYTES, PartHead, SAVED_KEY_BYTES, SumDigest,
-};
+use assize_lanes::PieceHasher;
+use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, PART_HEAD_BYTES, PartHead, SAVED_KEY_BYTES, SumDigest};
 use assize_wire::{Hash, LogicVersions, ShardId, Slot, StreamTime};
 
 use crate::Shard;
@@ -85,7 +84,7 @@ pub(crate) struct Taking {
     records: u64,
     entities: u64,
     entities_digest: SumDigest,
-    keys_digest: ListDigest,
+    keys_digest: PieceHasher,
     /// Its last step waited for the disk.
     pub(crate) waits: bool,
     /// Nobody wants it: its steps only bring the shard to its end.
@@ -281,7 +280,7 @@ impl Shard {
             keys_next,
             keys_digested_from,
             entities_digest: taking.entities_digest,
-            keys_digest: taking.keys_digest.hash(),
+            keys_digest: Hash(taking.keys_digest.finish()),
             logic: taking.logic,
         }
         .with_keys_sum(self.warden.saved_sum());
@@ -416,7 +415,7 @@ impl Shard {
             records: 0,
             entities: 0,
             entities_digest: SumDigest::EMPTY,
-            keys_digest: ListDigest::default(),
+            keys_digest: PieceHasher::default(),
             waits: false,
             is_given_up: false,
             export: None,

@@ -12,7 +12,8 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Range;
 
-use assize_wire::checkpoint::{ListDigest, SAVED_KEY_BYTES};
+use assize_lanes::PieceHasher;
+use assize_wire::checkpoint::SAVED_KEY_BYTES;
 use assize_wire::{Slot, StreamTime};
 
 use super::checks::{Check, is_intact};
@@ -174,7 +175,7 @@ impl Warden {
     pub(crate) fn digest_next(
         &mut self,
         count: u64,
-        digest: &mut ListDigest,
+        digest: &mut PieceHasher,
         disk: &mut Disk,
     ) -> Option<bool> {
         let Some(Saving { digested, end, .. }) = self.saving else { return Some(false) };

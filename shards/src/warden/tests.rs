@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use proptest::prelude::*;
 
 use super::*;
+use assize_lanes::PieceHasher;
 use assize_wire::Hash;
 use assize_wire::checkpoint::ListDigest;
 
@@ -200,7 +201,7 @@ fn stripe(warden: &mut Warden, slot: u64, now: u64, keys: core::ops::Range<u128>
 
 /// What a checkpoint gets: records of up to so many keys, and the digest.
 fn save(warden: &mut Warden, together: u64) -> (Vec<(u64, u64, Vec<u8>)>, Hash) {
-    let (mut digest, mut records) = (ListDigest::default(), Vec::new());
+    let (mut digest, mut records) = (PieceHasher::default(), Vec::new());
     let mut payload = Vec::new();
     while let Some(SavedKeys { first, next }) =
         warden.write_rest(together, &mut payload, &mut Disk::default())
@@ -208,7 +209,7 @@ fn save(warden: &mut Warden, together: u64) -> (Vec<(u64, u64, Vec<u8>)>, Hash) 
         records.push((first, next, core::mem::take(&mut payload)));
     }
     while warden.digest_next(together, &mut digest, &mut Disk::default()) == Some(true) {}
-    (records, digest.hash())
+    (records, Hash(digest.finish()))
 }
 
 fn digest_of(payload: &[u8]) -> Hash {

@@ -421,7 +421,7 @@ impl Scanner<'_> {
             false => (payload, Box::default()),
             true => {
                 let all = crate::enclosed::Enclosed::parse(payload).ok_or(RecordFault::Packing)?;
-                if all.stripes.iter().any(|(id, bytes)| assize_wire::Hash::of(bytes) != id.hash) {
+                if all.stripes.iter().any(|(id, bytes)| assize_lanes::hash(bytes) != id.hash.0) {
                     return Err(RecordFault::StripeHash);
                 }
                 (all.accept, all.stripes.iter().map(|(id, _)| *id).collect())

@@ -286,7 +286,7 @@ impl Seat {
             StripeHead { shard: self.shard, ballot, counter: self.counter, home_mask, events, events_bytes };
         buffer.payload_mut()[..STRIPE_HEADER_BYTES]
             .copy_from_slice(&head.encode_with_submitters(submitters.len()));
-        let id = StripeId { shard: self.shard, hash: Hash::of(buffer.payload()) };
+        let id = StripeId { shard: self.shard, hash: Hash(assize_lanes::hash(buffer.payload())) };
         let stages = StripeStages { events, accepted, sealed: now, ..StripeStages::default() };
         self.held.push_sealed(HeldStripe { id, runs, stages, durable: false, slot: None });
         let bytes = buffer.payload_len() as u32;

@@ -48,8 +48,9 @@ pub fn parse_slot(rest: &mut &[u8]) -> Option<ReplayedSlot> {
     let (mut stripes, mut digests) = (Vec::new(), Vec::new());
     for named in &ordered.manifest.stripes {
         let digest = Hash(rest.split_off(..32)?.try_into().ok()?);
-        let bytes: &[u8] =
-            rest.split_off(..named.bytes as usize).filter(|bytes| Hash::of(bytes) == named.id.hash)?;
+        let bytes: &[u8] = rest
+            .split_off(..named.bytes as usize)
+            .filter(|bytes| assize_lanes::hash(bytes) == named.id.hash.0)?;
         digests.extend((digest != Hash::ZERO).then_some((named.id.shard, digest)));
         stripes.push((named.id.shard, Arc::new(bytes.to_vec()) as StripeBytes));
     }

@@ -45,7 +45,7 @@ impl<T: Copy> Storage<T> {
                 return None;
             }
         };
-        let id = StripeId { shard, hash: Hash::of(buffer.payload()) };
+        let id = StripeId { shard, hash: Hash(assize_lanes::hash(buffer.payload())) };
         if self.stripes.is_too_late(ballot) {
             self.stripes.wanted.forget(id);
             return None;
