@@ -105,6 +105,12 @@ pub(crate) fn metric(engine: &Engine, name: &str) -> u64 {
     of_shards.map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()).sum()
 }
 
+/// The most memory that the process has held.
+pub(crate) fn peak_kib(engine: &Engine) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", engine.id())).unwrap();
+    status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1).unwrap().parse().unwrap()
+}
+
 fn wait_until_in_force(engine: &Engine) {
     ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 9);
 }
@@ -140,6 +146,25 @@ fn g1_state_beyond_memory_survives_kills_other_cores_and_other_budgets() {
     let found = ctl_document(&["digest", "--data", path(&site.data())], 0);
     assert_eq!((&found["slot"], &found["digest"]), (&json!(slot), &json!(digest)));
     ctl(&["wal", "verify", "--data", path(&site.data())], 0);
+}
+
+#[test]
+fn g33_a_start_takes_the_memory_for_keys_only_if_it_is_told_to() {
+    let site = small_site(Settings::with_checkpoints(vec![vec![0]]));
+    let start = |prefault: bool| {
+        site.more.replace(format!("[memory]\nkeys = \"256MiB\"\nprefault = {prefault}\n"));
+        site.start()
+    };
+    let lazy = start(false);
+    let lazy_mib = peak_kib(&lazy) >> 10;
+    let mut shop = Shop::open(&mut lazy.client(), 100);
+    shop.age(&mut lazy.client(), 100_000);
+    lazy.kill();
+
+    let eager = start(true);
+    let eager_mib = peak_kib(&eager) >> 10;
+    assert!(lazy_mib < 200 && eager_mib >= 256, "{lazy_mib} MiB, and {eager_mib} MiB with prefault");
+    shop.check(&mut eager.client());
 }
 
 #[test]

@@ -234,7 +234,7 @@ mod tests {
     #[test]
     fn g2_the_tables_of_all_shards_must_fit_together() {
         let (auto, all) =
-            (Memory::default(), Memory { keys: Some(1 << 40), entities: Some(1 << 40), prewarm: true });
+            (Memory::default(), Memory { keys: Some(1 << 40), entities: Some(1 << 40), ..Memory::default() });
         assert_eq!(fits(&of(1), all, 1 << 30), Ok(()));
         let refused = fits(&of(8), all, 1 << 30).unwrap_err();
         assert!(!refused.at_once && refused.to_string().ends_with("this host has 1GiB"), "{refused}");

@@ -28,6 +28,7 @@ use super::guard::CatchUnwind;
 use super::logic::Logic;
 use crate::config::{Agreed, Config, Idle};
 use crate::doing::{Cores, Doing};
+use crate::huge_pages::with_prefaults;
 use crate::reactor::{self, DISK_TAG, Failure, IdlePolicy, Network};
 use crate::reactor::{Mailbox, Notice, Parker, ReactorParts};
 
@@ -111,7 +112,9 @@ impl CoreThread {
                 .iter()
                 .filter(|domain| plan.config.time.hold_timers.iter().any(|name| name == domain.name()));
             let held: Vec<_> = held.map(|domain| domain.id()).collect();
-            let mut core = match plan.build(CatchUnwind { doing, board: Arc::clone(&board) }) {
+            let prefaults = plan.config.memory.prefault;
+            let panic_guard = CatchUnwind { doing, board: Arc::clone(&board) };
+            let mut core = match with_prefaults(prefaults, || plan.build(panic_guard)) {
                 Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };

@@ -14,21 +14,17 @@ use crate::ctl::ctl;
 use crate::engine::{DEADLINE, Engine};
 use crate::faces::{ask, ask_until, post};
 use crate::load::{adjust, item_of};
-use crate::memory::metric;
+use crate::memory::{metric, peak_kib};
 use crate::site::{Settings, Site, assize_load, text};
 
 const CHANGES: &str = "[outcomes]\nchanges = true\n";
 
 /// By how many MiB the resident memory rises meanwhile.
 pub(crate) fn rise(engine: &Engine, work: impl FnOnce()) -> u64 {
-    let peak = || -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", engine.id())).unwrap();
-        status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1).unwrap().parse().unwrap()
-    };
     std::fs::write(format!("/proc/{}/clear_refs", engine.id()), "5").unwrap();
-    let before = peak();
+    let before = peak_kib(engine);
     work();
-    peak().saturating_sub(before) >> 10
+    peak_kib(engine).saturating_sub(before) >> 10
 }
 
 #[test]
