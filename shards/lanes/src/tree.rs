@@ -19,7 +19,7 @@ pub fn hash(input: &[u8]) -> [u8; 32] {
 }
 
 /// Computes the same as [`hash`] from the parts of an input.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct PartHasher {
     parts: u32,
     /// A whole subtree for each bit of `parts` that is set, by the number of that bit.
@@ -92,10 +92,10 @@ impl PieceHasher {
         self.unhashed.drain(..through);
     }
 
-    /// The hash of all pieces.
+    /// The hash of the pieces so far.
     #[must_use]
-    pub fn finish(mut self) -> [u8; 32] {
-        self.hasher.finish(&self.unhashed)
+    pub fn hash(&self) -> [u8; 32] {
+        self.hasher.clone().finish(&self.unhashed)
     }
 }
 
@@ -142,7 +142,7 @@ pub(crate) mod tests {
                 for piece_bytes in [1000, PART, 2 * PART + 1] {
                     let mut pieces = PieceHasher::default();
                     input.chunks(piece_bytes).for_each(|piece| pieces.add(piece));
-                    assert_eq!(expected, pieces.finish(), "{} bytes in pieces of {piece_bytes}", input.len());
+                    assert_eq!(expected, pieces.hash(), "{} bytes in pieces of {piece_bytes}", input.len());
                 }
                 for added in 0..=parts {
                     let (added, rest) = input.split_at(added * PART);

@@ -280,7 +280,7 @@ impl Shard {
             keys_next,
             keys_digested_from,
             entities_digest: taking.entities_digest,
-            keys_digest: Hash(taking.keys_digest.finish()),
+            keys_digest: Hash(taking.keys_digest.hash()),
             logic: taking.logic,
         }
         .with_keys_sum(self.warden.saved_sum());

@@ -209,7 +209,7 @@ fn save(warden: &mut Warden, together: u64) -> (Vec<(u64, u64, Vec<u8>)>, Hash) 
         records.push((first, next, core::mem::take(&mut payload)));
     }
     while warden.digest_next(together, &mut digest, &mut Disk::default()) == Some(true) {}
-    (records, Hash(digest.finish()))
+    (records, Hash(digest.hash()))
 }
 
 fn digest_of(payload: &[u8]) -> Hash {

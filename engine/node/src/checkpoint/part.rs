@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Range;
 
+use assize_lanes::PieceHasher;
 use assize_shards::limits::CHECKPOINT_RECORD_BYTES_MIN;
 use assize_shards::{CheckpointStep, PartRecord, Shard, Snapshot};
 use assize_wal::limits::SEGMENT_BYTES_MIN;
@@ -15,10 +16,11 @@ use assize_wal::{
     BLOCK_BYTES, BlockBuffer, Entry, Log, LogFull, LogSpace, OperationId, ReadFault, ReadRecord,
     RecordLocation, RecordSequence, SegmentId,
 };
+use assize_wire::Hash;
 use assize_wire::ShardId;
 use assize_wire::Slot;
 use assize_wire::canary::{self, Canary};
-use assize_wire::checkpoint::{ListDigest, ListedRun, PartHead, SAVED_KEY_BYTES, SavedEntity, SumDigest};
+use assize_wire::checkpoint::{ListedRun, PartHead, SAVED_KEY_BYTES, SavedEntity, SumDigest};
 use assize_wire::peer::PartItem;
 
 /// The records of a part.
@@ -41,7 +43,7 @@ pub(super) struct Part {
     /// Of what was read back.
     entities: u64,
     entities_digest: SumDigest,
-    keys_digest: ListDigest,
+    keys_digest: PieceHasher,
     /// Number of the key after the last one that was asked for: records of a peer's may overlap.
     keys_asked: u64,
     /// The shard has given out all of its keys.
@@ -472,7 +474,8 @@ impl Part {
         }
         let expected =
             if self.runs.is_some() { self.of_engine } else { (head.entities, head.entities_digest) };
-        if (self.entities, self.entities_digest) != expected || !head.has_keys(&self.keys_digest) {
+        let has_keys = head.has_keys_hash(Hash(self.keys_digest.hash()));
+        if (self.entities, self.entities_digest) != expected || !has_keys {
             return Err(differs);
         }
         Ok(())
