@@ -475,6 +475,10 @@ fn log_hand_over(end: HandOverEnd) {
         HandOverEnd::Refused(HandOverRefused::LeadsAlready) => {
             tracing::info!("leadership was not handed over: the replica that was named leads already");
         }
+        // Whoever asked goes on to the leader.
+        HandOverEnd::Refused(HandOverRefused::NotLeading { leader: Some(leader) }) => {
+            tracing::info!(leader = leader.0, "leadership was not handed over: another replica leads");
+        }
         end => {
             tracing::warn!(code = %"hand-over-failed", reason = %end, "leadership was not handed over as it was to be")
         }

@@ -72,6 +72,8 @@ fn leadership_that_cannot_be_moved_stays_and_the_operator_hears_why() {
         (answer.status, &problem["title"], &problem["leader"]),
         (409, &json!("Not leading"), &json!(leader))
     );
+    running.engine(next).wait_until_said("another replica leads", 1);
+    assert!(!running.engine(next).said().contains("hand-over-failed"), "asking a follower is no fault");
     let own = json!({"to": leader}).to_string();
     let answer = ask_with(running.engine(leader), "POST", "/v1/leadership", json_head, &own);
     assert_eq!((answer.status, &answer.json()["title"]), (409, &json!("Leads already")));
