@@ -68,9 +68,21 @@ impl BlockBuffer {
 
     /// Appends to the payload.
     pub fn extend_from_slice(&mut self, bytes: &[u8]) {
-        let start = self.end;
-        self.advance_to(start + bytes.len());
-        self.blocks.as_mut_slice().as_mut_bytes()[start..start + bytes.len()].copy_from_slice(bytes);
+        let room = self.blocks.len() * BLOCK_BYTES - self.end;
+        if bytes.len() >= room + BLOCK_BYTES {
+            return self.extend_by_blocks(bytes, room);
+        }
+        self.extend_stale(bytes.len()).copy_from_slice(bytes);
+    }
+
+    /// The same where whole new blocks follow the `room` in the present ones. Those need not be cleared first.
+    fn extend_by_blocks(&mut self, bytes: &[u8], room: usize) {
+        self.extend_stale(room).copy_from_slice(&bytes[..room]);
+        self.blocks.reserve(blocks_for(bytes.len() - room));
+        let (whole, rest) = bytes[room..].as_chunks();
+        self.blocks.extend(whole.iter().map(|bytes| Block(*bytes)));
+        self.end += size_of_val(whole);
+        self.extend_stale(rest.len()).copy_from_slice(rest);
     }
 
     /// Appends `bytes` zeros to the payload and gives them to fill in place.
@@ -224,6 +236,24 @@ mod tests {
         assert_eq!(buffer.as_blocks_bytes().len(), 2 * BLOCK_BYTES);
         assert_eq!(buffer.payload(), [7; 5000]);
         assert!(buffer.as_blocks_bytes()[128 + 5000..].iter().all(|byte| *byte == 0));
+    }
+
+    #[test]
+    fn a_long_payload_comes_back_whole_behind_any_bytes_and_any_earlier_use() {
+        let bytes = Vec::from_iter((0..30_000).map(|at| (at % 251) as u8 + 1));
+        for used in [0, 9000] {
+            for first in [0, 1, 3968, 3969] {
+                for end in [8063, 8064, 8065, 16_256, 30_000] {
+                    let mut buffer = BlockBuffer::for_record(0);
+                    buffer.extend_stale(used).fill(0xff);
+                    buffer.clear();
+                    buffer.extend_from_slice(&bytes[..first]);
+                    buffer.extend_from_slice(&bytes[first..end]);
+                    assert_eq!(buffer.payload(), &bytes[..end]);
+                    assert!(buffer.as_blocks_bytes()[128 + end..].iter().all(|byte| *byte == 0));
+                }
+            }
+        }
     }
 
     #[test]
