@@ -150,16 +150,13 @@ impl Warden {
         if self.cold_keys() > 0 && self.recall.probed < events.len() {
             self.probe(events);
             if self.recall.probed < events.len() {
+                // Most large stripes have a false match. The disk reads for it while the other keys are looked up.
+                self.begin_reads(disk);
                 return Preparing::Moved;
             }
         }
-        let Recall { candidates, reading, found, .. } = &mut self.recall;
-        while reading.len() < READ_TOGETHER
-            && let Some((record, keys)) = candidates.pop_first()
-        {
-            reading.push_back((disk.read(record.place, true), record, keys));
-            self.records_read += 1;
-        }
+        self.begin_reads(disk);
+        let Recall { reading, found, .. } = &mut self.recall;
         let Some((ticket, record, keys)) = reading.front_mut() else { return Preparing::Ready };
         let payload = disk.take(*ticket).and_then(|payload| disk.unless_damaged(record.checked(payload)));
         let Some(payload) = payload else { return Preparing::Waits };
@@ -173,6 +170,20 @@ impl Warden {
         }
         reading.pop_front();
         Preparing::Moved
+    }
+
+    /// No record is searched until all keys are looked up, so a stripe reads each one once.
+    fn begin_reads(&mut self, disk: &mut Disk) {
+        let Recall { candidates, reading, .. } = &mut self.recall;
+        for (_, record, keys) in reading.iter_mut() {
+            keys.extend(candidates.remove(record).unwrap_or_default());
+        }
+        while reading.len() < READ_TOGETHER
+            && let Some((record, keys)) = candidates.pop_first()
+        {
+            reading.push_back((disk.read(record.place, true), record, keys));
+            self.records_read += 1;
+        }
     }
 
     /// Looks the next keys up, table by table, so that the misses of the cache overlap.
@@ -231,3 +242,43 @@ const BLOCK: usize = 32;
 
 /// Records that one stripe reads at once.
 const READ_TOGETHER: usize = 16;
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::DomainId;
+    use assize_wire::event::encode_event;
+
+    use super::*;
+    use crate::lsm::disk::Place;
+
+    #[test]
+    fn g7_a_large_stripe_begins_its_reads_early_reads_each_record_once_and_finds_all_its_keys() {
+        let mut warden = Warden::new(100_000, 1000, 1);
+        let saved = |key| Entry::seen(EventKey(key), 0, StreamTime(0), Slot(1), 0).to_bytes();
+        let keys = Vec::from_iter((0..4000).map(saved));
+        warden.restore_cold(&keys);
+        for first in (0..4000).step_by(100) {
+            warden.handle_stored(KeysAt {
+                first,
+                next: first + 100,
+                place: Place { log: 0, offset: first, bytes: 1 },
+            });
+        }
+        // Each step meets keys of every record.
+        let mut events = Vec::new();
+        for key in (0..4000).map(|at| at * 101 % 4000) {
+            encode_event(&mut events, EventKey(key), StreamTime(9), DomainId(1), 1, &[]).unwrap();
+        }
+        let mut disk = Disk::default();
+        let mut step =
+            |disk: &mut Disk| warden.prepare((Slot(2), StreamTime(1)), Sought::Events(&events), 4000, disk);
+        assert_eq!((step(&mut disk), disk.reads.len()), (Preparing::Moved, READ_TOGETHER));
+        while step(&mut disk) != Preparing::Ready {
+            while let Some(read) = disk.reads.pop_back() {
+                disk.handle_read(&read, Some(keys[read.place.offset as usize..][..100].as_flattened()));
+            }
+        }
+        assert_eq!(warden.records_read, 40);
+        assert!((0..4000).all(|key| warden.recalled(EventKey(key.into())) == Some(key)));
+    }
+}
