@@ -1,6 +1,9 @@
 //! Fingerprints. A run of history has those of its rows in place of a filter (G24).
 //!
 //! A fingerprint is the top 43 bits of a hash. The first 11 choose a *section*, so that the others fit one word.
+//!
+//! A run also has the next byte of each hash. A false match stops a held turn for a read, and without that byte one
+//! new row in 30,000 would have one among 300 million.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -32,16 +35,21 @@ pub(super) struct Prints {
     /// Where each section begins in `bits`, and where the last one ends.
     pub(super) starts: Vec<u32>,
     pub(super) bits: Vec<u32>,
+    pub(super) next_bytes: Vec<u8>,
 }
 
 impl Prints {
     pub(super) fn for_rows(rows: usize) -> Prints {
-        Prints { starts: Vec::with_capacity(SECTIONS + 1), bits: Vec::with_capacity(rows) }
+        Prints {
+            starts: Vec::with_capacity(SECTIONS + 1),
+            bits: Vec::with_capacity(rows),
+            next_bytes: Vec::with_capacity(rows),
+        }
     }
 
     /// Room for the stored ones of so many rows.
     pub(super) fn zeroed(rows: usize) -> Prints {
-        Prints { starts: vec![0; SECTIONS + 1], bits: vec![0; rows] }
+        Prints { starts: vec![0; SECTIONS + 1], bits: vec![0; rows], next_bytes: vec![0; rows] }
     }
 
     /// Whether stored ones can be searched.
@@ -49,11 +57,13 @@ impl Prints {
         self.starts.is_sorted() && self.starts.last().is_none_or(|end| *end as usize == self.bits.len())
     }
 
-    /// Adds one that is not below any before it.
+    /// Adds that of a hash that is not below any before it.
     #[inline]
-    pub(super) fn push(&mut self, print: Print) {
+    pub(super) fn push(&mut self, hash: u64) {
+        let print = Print::of(hash);
         self.begin_through(print.section);
         self.bits.push(print.bits);
+        self.next_bytes.push(next_byte_of(hash));
     }
 
     pub(super) fn finish(&mut self) {
@@ -86,12 +96,20 @@ impl Prints {
     }
 
     /// Hashes are spread evenly, so the search begins near its end.
-    pub(super) fn has(&self, print: Print) -> bool {
+    pub(super) fn has(&self, hash: u64) -> bool {
+        let print = Print::of(hash);
         let all = self.of_section(print.section);
-        let (below, above) = all.split_at(print.place_among(all.len()));
-        above.iter().find(|bits| **bits >= print.bits) == Some(&print.bits)
-            || below.iter().rfind(|bits| **bits <= print.bits) == Some(&print.bits)
+        let next_bytes = &self.next_bytes[self.starts[print.section] as usize..];
+        let below = &all[..print.place_among(all.len())];
+        let from = below.iter().rposition(|bits| *bits < print.bits).map_or(0, |lower| lower + 1);
+        let mut near = (from..all.len()).take_while(|at| all[*at] <= print.bits);
+        near.any(|at| all[at] == print.bits && next_bytes[at] == next_byte_of(hash))
     }
+}
+
+#[inline]
+fn next_byte_of(hash: u64) -> u8 {
+    (hash >> (32 - SECTION_BITS - u8::BITS)) as u8
 }
 
 const SECTION_BITS: u32 = 11;
@@ -104,17 +122,26 @@ mod tests {
     use super::*;
 
     #[test]
+    fn g24_a_run_tells_hashes_apart_by_their_top_51_bits() {
+        let hash = |next_byte: u64| 0x1234_5678_9ac0_0000 | next_byte << 13;
+        let mut prints = Prints::for_rows(0);
+        (0..256).step_by(3).for_each(|next_byte| prints.push(hash(next_byte)));
+        prints.finish();
+        assert!((0..256).all(|next_byte| prints.has(hash(next_byte) + 0x1fff) == (next_byte % 3 == 0)));
+    }
+
+    #[test]
     fn g24_a_run_has_the_fingerprints_of_its_rows_and_no_others() {
         for (rows, mask) in [(0, u64::MAX), (3, u64::MAX), (50_000, u64::MAX), (300, u64::MAX >> 12)] {
             let hash = |number: u32| hash_of_body(&number.to_le_bytes(), 1) & mask;
             let mut hashes: Vec<u64> = (0..rows).map(hash).collect();
             hashes.sort_unstable();
             let mut prints = Prints::for_rows(hashes.len());
-            hashes.iter().for_each(|hash| prints.push(Print::of(*hash)));
+            hashes.iter().for_each(|hash| prints.push(*hash));
             prints.finish();
             assert!(prints.is_sound());
             for number in 0..rows + 1000 {
-                assert_eq!(prints.has(Print::of(hash(number))), number < rows, "{number} of {rows}");
+                assert_eq!(prints.has(hash(number)), number < rows, "{number} of {rows}");
             }
         }
     }

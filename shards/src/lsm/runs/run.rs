@@ -2,7 +2,7 @@
 //!
 //! It is stored behind the pages, in pieces (`pieces.rs`): the [`Shape`], the first hash of each page (8), the check
 //! of each page (4), and the filter. A run of history has no line of a filter. It has where each section of its
-//! fingerprints begins and the last one ends (4), and each fingerprint (4).
+//! fingerprints begins and the last one ends (4), each fingerprint (4), and the next byte of each hash.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -12,7 +12,7 @@ use assize_wire::checkpoint::ListedRun;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::filter::Filter;
-use super::prints::{Print, Prints};
+use super::prints::Prints;
 use super::row::{Tags, check_of_page, has_its_rows};
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
 use crate::pieces;
@@ -74,7 +74,7 @@ impl Run {
         let Ok((shape, _)) = Shape::read_from_prefix(piece) else { return false };
         let most = u64::from(listed.records - listed.page_records) * pieces::PIECE_BYTES as u64;
         let is_sound: bool = shape.filter_lines <= most / 64
-            && (shape.filter_lines > 0 || (1..=most / 4).contains(&shape.rows))
+            && (shape.filter_lines > 0 || (1..=most / 5).contains(&shape.rows))
             && shape.pages <= most / 12
             && shape.record_pages > 0
             && shape.pages.div_ceil(shape.record_pages) == u64::from(listed.page_records);
@@ -98,11 +98,12 @@ impl Run {
             filter.lines.as_mut_bytes(),
             prints.starts.as_mut_bytes(),
             prints.bits.as_mut_bytes(),
+            prints.next_bytes.as_mut_bytes(),
         ];
         pieces::scatter(arrays, number, piece)
     }
 
-    fn arrays(&self) -> [&[u8]; 6] {
+    fn arrays(&self) -> [&[u8]; 7] {
         [
             self.shape.as_bytes(),
             self.firsts.as_bytes(),
@@ -110,6 +111,7 @@ impl Run {
             self.filter.lines.as_bytes(),
             self.prints.starts.as_bytes(),
             self.prints.bits.as_bytes(),
+            self.prints.next_bytes.as_bytes(),
         ]
     }
 
@@ -121,7 +123,7 @@ impl Run {
     /// False if it has no row with this hash.
     #[inline]
     pub(super) fn may_have(&self, hash: u64) -> bool {
-        if self.is_history() { self.prints.has(Print::of(hash)) } else { self.filter.may_have(hash) }
+        if self.is_history() { self.prints.has(hash) } else { self.filter.may_have(hash) }
     }
 
     pub(crate) fn pieces(&self) -> usize {

@@ -5,7 +5,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::filter::Filter;
-use super::prints::{Print, Prints};
+use super::prints::Prints;
 use super::row::{PAGE_BYTES, Row, check_of_page};
 use super::run::{Run, Shape};
 use crate::grain::Grain;
@@ -87,7 +87,7 @@ impl Writer {
         self.record.extend_from_slice(row.0);
         self.rows += 1;
         if self.is_history {
-            self.run.prints.push(Print::of(hash));
+            self.run.prints.push(hash);
         } else {
             self.run.filter.add(hash);
         }
