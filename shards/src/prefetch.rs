@@ -52,6 +52,13 @@ pub(crate) fn prefetch_lines<Byte: Copy>(bytes: &[Byte]) {
     }
 }
 
+/// Reads these values, only so that their lines come into the cache. In a loop that does nothing else many misses
+/// overlap. Prefetches would not do there, because some processors drop those while they are busy with others.
+#[inline(always)]
+pub(crate) fn fetch_all(values: impl Iterator<Item = impl Into<u64>>) {
+    core::hint::black_box(values.fold(0, |all, value| all ^ value.into()));
+}
+
 const STREAM_BYTES: usize = 2048;
 
 /// By how many look-ups an announcement is ahead.

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::prints::{Print, SECTIONS};
 use super::row::{Order, Row, Tags};
 use crate::Name;
-use crate::prefetch::{prefetch, prefetch_header, prefetch_lines, prefetch_spare};
+use crate::prefetch::{fetch_all, prefetch, prefetch_header, prefetch_spare};
 use crate::state::State;
 
 #[derive(Debug, Default)]
@@ -118,14 +118,13 @@ impl HistoryBatch {
             self.given += 1;
         }
         let average_bytes = (self.bytes / self.rows) as usize;
-        let mut rows = Vec::with_capacity(entries.len());
-        for (at, entry) in entries.iter().enumerate() {
-            if let Some(later) = entries.get(at + ROWS_AHEAD) {
-                let bytes = self.bytes_from(*later);
-                prefetch_lines(bytes.get(..average_bytes + 64).unwrap_or(bytes));
-            }
-            let row = self.row(*entry);
-            rows.push((order.hash(&row.name()), row));
+        let mut rows: Vec<_> = entries.iter().map(|entry| (0, Row(self.bytes_from(*entry)))).collect();
+        // The rows lie all over the chunks, and each still reaches to the end of its own.
+        let usual_rows = rows.iter().filter_map(|(_, row)| row.0.get(..=average_bytes));
+        fetch_all(usual_rows.map(|row| row[0] ^ row[average_bytes / 2] ^ row[average_bytes]));
+        for (hash, row) in &mut rows {
+            *row = Row::all_in(row.0).next().expect("a row was put there");
+            *hash = order.hash(&row.name());
         }
         // Only rows with equal fingerprints still move.
         Order::newest(&mut rows);
@@ -150,6 +149,3 @@ impl HistoryBatch {
 
 const CHUNK_BYTES: usize = 256 << 10;
 const LISTED_TOGETHER: usize = 64;
-
-/// The rows of a section lie all over the chunks, so the first lines of each are asked for so many rows ahead.
-const ROWS_AHEAD: usize = 12;
