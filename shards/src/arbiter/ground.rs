@@ -99,7 +99,8 @@ impl Known {
     }
 
     /// Stores what the members of a transaction have changed.
-    pub(super) fn store_changes(&self, slot: Slot, entities: &mut Entities) {
+    pub(super) fn store_changes(&mut self, slot: Slot, entities: &mut Entities) {
+        self.unpin(entities);
         for (name, copy) in &self.changed {
             let KnownState { state, loaded, is_history } = copy;
             store(
@@ -162,11 +163,18 @@ impl Known {
         self.used.iter().all(|record| entities.verify(*record))
     }
 
-    /// The event, transaction or query has ended.
-    pub(super) fn forget(&mut self, entities: &mut Entities) {
-        for record in self.pinned.drain(..) {
+    /// No further run follows. Nothing is evicted before the changes are stored, and a pin would keep a new entity out
+    /// of history (G34).
+    #[inline]
+    fn unpin(&mut self, entities: &mut Entities) {
+        while let Some(record) = self.pinned.pop() {
             entities.unpin(record);
         }
+    }
+
+    /// The event, transaction or query has ended.
+    pub(super) fn forget(&mut self, entities: &mut Entities) {
+        self.unpin(entities);
         // Clearing a map takes time even if it is empty.
         if !self.shared.is_empty() || !self.changed.is_empty() {
             self.shared.clear();
@@ -337,7 +345,10 @@ impl<'a> Ground<'a> {
     pub(super) fn change<'s>(&self, changes: impl Iterator<Item = (Name, NewState<'s>)>, target: Target) {
         let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         match target {
-            Target::Records(slot) => store_all(changes, slot, entities),
+            Target::Records(slot) => {
+                known.unpin(entities);
+                store_all(changes, slot, entities);
+            }
             Target::Copies => changes.for_each(|(name, new)| known.keep_change(name, new)),
         }
     }
@@ -470,6 +481,10 @@ fn store(name: &Name, new: NewState<'_>, slot: Slot, entities: &mut Entities) {
     match (new.loaded.token, new.state) {
         (ELSEWHERE, _) | (NO_RECORD, None) => {}
         (NO_RECORD, Some(state)) => entities.create(name, state, new.is_history, slot),
+        // Its record may be left by a false match (G34).
+        (_, Some(state)) if new.is_history && new.appended.is_none() => {
+            entities.create(name, state, true, slot)
+        }
         (record, state) => {
             entities.acquire(record, slot);
             match new.appended {

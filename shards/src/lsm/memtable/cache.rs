@@ -28,7 +28,7 @@ use super::sum::RunningSum;
 use crate::Name;
 use crate::lsm::disk::{Damage, Disk, DiskRead, Ticket};
 use crate::lsm::runs::{Row, Search, Sought};
-use crate::state::{LOADING, State};
+use crate::state::{ABSENT, LOADING, State};
 
 /// What the memtable knows beside its records, once it has turned to runs.
 #[derive(Debug, Default)]
@@ -50,6 +50,8 @@ pub(crate) struct Cache {
     pub(crate) unwarmed_through: Option<u32>,
     /// The records that `unwarmed` has looked at since the last checkpoint began.
     judged: Bits,
+    /// Clean records whose loads have found no row, not even a tombstone: a filter had matched falsely.
+    pub(super) rowless: Bits,
     pool: Option<Arc<MemoryPool>>,
     pub(crate) timed: u32,
     pub(super) clean: u32,
@@ -252,8 +254,26 @@ impl Entities {
     fn go_on_loading(&mut self, at: u32, mut search: Search, disk: &mut Disk) {
         match search.next_page() {
             Some(place) => drop(self.cache.loading.insert(disk.ask(place, false), (at, search))),
-            None => self.install(at, search.outside_runs()),
+            None => {
+                let state = search.outside_runs();
+                self.install(at, state);
+                if !state.is_present() {
+                    self.cache.rowless.set(at);
+                }
+            }
         }
+    }
+
+    /// Gives up a record that only a false match has left, unless somebody needs it. Its entity may join history then.
+    /// As a change, one such row would send each later entity of its kind to the filters of changes (G34).
+    #[cold]
+    pub(super) fn drop_rowless(&mut self, at: u32) -> bool {
+        let goes = self.cache.rowless.has(at) && self.may_go(at) && self.verify(at);
+        if goes {
+            self.give_up(at);
+            self.cache.clean -= 1;
+        }
+        goes
     }
 
     /// A load changes no count: the entity existed all the while.
@@ -305,6 +325,7 @@ impl Entities {
         self.book(at, self.is_wanted(at) || canary::armed(Canary::SumBookedEarly), RunningSum::remove);
         self.record_mut(at)[FLAGS] &= !CLEAN;
         self.cache.changed.set(at);
+        self.cache.rowless.clear(at);
         self.cache.clean -= 1;
         self.cache.counts.newly_changed += 1;
     }
@@ -364,6 +385,11 @@ impl Entities {
         assert_eq!(notes.len(), if *is_on { self.fresh as usize } else { 0 }, "notes");
         let is_listed = |at: &u32| self.cache.changed.has(*at) == (*is_on && self.is_changed(*at));
         assert!((0..self.fresh).all(|at| is_listed(&at)), "G13: a checkpoint would miss a changed record");
+        let is_blank = |at: u32| self.record(at)[FLAGS] & CLEAN != 0 && self.load(at).mark == ABSENT;
+        assert!(
+            (0..self.fresh).filter(|at| self.cache.rowless.has(*at)).all(is_blank),
+            "G34: a state would be dropped"
+        );
         let mut loads: Vec<u32> = wanted.iter().chain(loading.values().map(|(at, _)| at)).copied().collect();
         loads.sort_unstable();
         assert!(loads.is_sorted_by(|a, b| a < b), "a record is loaded twice");

@@ -28,7 +28,7 @@ use crate::Name;
 use crate::budget::Budget;
 use crate::index::{Glance, Index};
 use crate::lsm::runs::{Order, Row, Runs};
-use crate::prefetch::{AHEAD, prefetch};
+use crate::prefetch::{AHEAD, prefetch, prefetch_lines};
 use crate::state::{ABSENT, State};
 
 /// The records.
@@ -163,10 +163,8 @@ impl Entities {
             prefetch(&self.cache.notes[at as usize]);
         }
         if record[MARK] != LARGE {
-            for line in 1..5 {
-                let Some(byte) = record.get(line * CACHE_LINE_BYTES) else { break };
-                prefetch(byte);
-            }
+            let end = record.len().min(STATE + usize::from(record[MARK]));
+            prefetch_lines(record.get(CACHE_LINE_BYTES..end).unwrap_or_default());
             return None;
         }
         self.overflow.prefetch(&record[STATE..]);
@@ -297,13 +295,17 @@ impl Entities {
         at
     }
 
-    /// Stores the state of an entity that was absent and had no record when the turn that holds this home looked.
+    /// Stores the state of an entity that the turn which holds this home has created.
     /// `is_history`: its author expects that it never changes (G24).
     #[inline(always)]
     pub(crate) fn create(&mut self, name: &Name, state: &[u8], is_history: bool, slot: Slot) {
         let found = if self.may_have_record(name) { self.find(&{ *name }) } else { None };
         // The index of timers knows only records.
-        if found.is_none() && is_history && self.cache.is_on && !self.is_watched(name) {
+        if is_history
+            && self.cache.is_on
+            && !self.is_watched(name)
+            && found.is_none_or(|at| self.drop_rowless(at))
+        {
             self.runs.append_history(name, self.hash(name), State::of(Some(state)));
             self.present += 1;
         } else {
@@ -650,6 +652,7 @@ impl Entities {
         }
         self.record_mut(at)[FLAGS] = 0;
         self.census.remove(name.id());
+        self.cache.rowless.clear(at);
         self.free.push(at);
     }
 

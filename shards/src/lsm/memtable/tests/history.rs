@@ -100,11 +100,11 @@ impl Shelved {
         self.get(id);
         let entities = &mut self.store.entities;
         match (entities.find(&name(id)), state) {
-            (Some(at), _) => {
+            (_, Some(state)) => entities.create(&name(id), state, true, self.slot),
+            (Some(at), None) => {
                 entities.acquire(at, self.slot);
                 entities.store_any(at, state);
             }
-            (None, Some(state)) => entities.create(&name(id), state, true, self.slot),
             (None, None) => {}
         }
     }
@@ -425,4 +425,27 @@ fn g32_history_leaves_its_records_when_the_shard_turns_to_runs() {
     shelved.check();
     assert_eq!(listed.total, total_of(&model));
     assert_eq!(shelved.started_from(&listed).walk(), model);
+}
+
+#[test]
+fn g34_a_false_match_keeps_no_new_entity_out_of_history_but_a_tombstone_and_a_reader_do() {
+    // All fingerprints are equal.
+    let mut shelved = Shelved::new(grain(1, 0));
+    for id in 0..10 {
+        shelved.put(id, Some(&[1]));
+        shelved.tend();
+    }
+    let counts = shelved.store.counts();
+    assert_eq!((counts.loads, counts.history_rows, counts.cached), (9, 10, 0));
+
+    shelved.put(0, None);
+    let listed = shelved.checkpoint();
+    let mut shelved = shelved.started_from(&listed);
+    shelved.put(0, Some(&[2]));
+    let read = shelved.store.entities.reach(&name(10)).unwrap();
+    shelved.store.entities.pin(read);
+    shelved.put(10, Some(&[3]));
+    assert_eq!((shelved.get(0), shelved.store.entities.state(read)), (Some(vec![2]), Some(&[3][..])));
+    assert_eq!(shelved.store.counts().history_rows, 0);
+    shelved.check();
 }
