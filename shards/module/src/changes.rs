@@ -59,6 +59,13 @@ impl Breaches<'_> {
             }
         }
         self.compare_fields(name, &old.fields, &new.fields);
+        for index in new.indexes.iter().filter(|index| index.numbered).map(|index| &index.name) {
+            if old.indexes.iter().all(|known| known.name != *index) {
+                self.add(format!(
+                    "`{name}` exists, so its new index `{index}` cannot be `numbered`: use `appends`"
+                ));
+            }
+        }
         let mut indexes: Vec<&String> = old.indexes.iter().map(|index| &index.name).collect();
         indexes.sort();
         indexes.dedup();
@@ -304,6 +311,15 @@ mod tests {
             let found = breaches(&tally(|_| {}), &new);
             assert!(found.len() == 1 && found[0].contains(words), "{words}: {found:?}");
         }
+    }
+
+    #[test]
+    fn a29_only_a_new_kind_gets_a_numbered_index() {
+        let new = tally(|it| it.kinds[0].indexes[0].numbered = true);
+        let found = breaches(&tally(|it| it.kinds[0].indexes.clear()), &new);
+        assert!(found.len() == 1 && found[0].contains("cannot be `numbered`"), "{found:?}");
+        assert!(breaches(&tally(|_| {}), &new)[0].contains("has changed"));
+        assert_eq!([breaches(&tally(|it| it.kinds.clear()), &new), breaches(&new, &new)].concat(), [""; 0]);
     }
 
     #[test]

@@ -256,7 +256,7 @@ impl<L: Rules> Reach for Typed<L> {
         // An index that is declared twice may enter an entity under one value, and then does so once.
         let entries: alloc::collections::BTreeSet<_> =
             kinds.flat_map(|kind| (kind.stored().entries)(kind, entity, state, self.version)).collect();
-        entries.iter().map(|(tree, entry)| tree.has(entry, page).then_some(tree.width as i64)).sum()
+        entries.iter().map(|(tree, entry)| Some(tree.counted_bytes(entry, page)? as i64)).sum()
     }
 
     fn check(

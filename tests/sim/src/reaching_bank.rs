@@ -17,7 +17,7 @@ use assize_domain::{
     StreamTime, Timers, Verdict,
 };
 use assize_shards::FirstResponse;
-use assize_typed::derived::{Bytes, Tree};
+use assize_typed::derived::{Bytes, Form, Tree};
 
 use crate::bank::{BANK, Bank, NEXT_VERSION, Op};
 use crate::timed_bank::TimedBank;
@@ -29,7 +29,7 @@ pub(crate) struct ReachingBank {
 const PLAIN: TimedBank = TimedBank(Bank(NEXT_VERSION));
 
 /// Four entries fill a page, so that few events make a deep tree.
-const AMOUNTS: Tree = Tree { root: EntityId(1 << 127), width: 120, has_tail: false };
+const AMOUNTS: Tree = Tree { root: EntityId(1 << 127), width: 120, form: Form::Plain };
 
 /// The account that a balance leads to.
 pub(crate) fn heir(balance: u64) -> u128 {

@@ -19,6 +19,7 @@ mod outlines;
 mod partitions;
 mod reach;
 mod schemas;
+mod series;
 mod steps;
 mod sweeps;
 mod timers;

@@ -160,3 +160,23 @@ fn mistakes_are_compile_errors_in_plain_words() {
         assert!(!built && said.contains(words), "{wrong}: {said}");
     }
 }
+
+#[test]
+fn a29_an_index_that_cannot_be_numbered_is_refused() {
+    let index = "#[index(all, order(price, n), numbered)]";
+    let right =
+        RIGHT.replace("kind = 2, id = u64)]", &format!("kind = 2, id = (shop: u8, n: u64))] {index}"));
+    assert_eq!(build_and_run(&right, true), (true, "Ok(())".to_owned()));
+    for (part, wrong, words) in [
+        ("n: u64", "n: u32", "whose last field is a `u64`"),
+        ("shop: u8", "shop: Text<4>", "a key of numbers, times and UUIDs"),
+        ("price, n)", "n, price)", "`order` must end with the last field of the key"),
+        ("price, n)", "price, desc(n))", "must not descend"),
+        ("numbered", "numbered, appends", "cannot have `appends`"),
+        ("numbered", "numbered, since = 2", "a kind that exists cannot get it"),
+        (index, &index.repeat(2), "cannot be declared twice"),
+    ] {
+        let (built, said) = build_and_run(&right.replace(part, wrong), true);
+        assert!(!built && said.contains(words), "{wrong}: {said}");
+    }
+}

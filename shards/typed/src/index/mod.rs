@@ -2,13 +2,14 @@
 
 pub(crate) mod page;
 pub(crate) mod scan;
+mod series;
 mod tail;
 mod tree;
 
 pub(crate) use scan::Cursor;
 pub use scan::{Index, Scan};
-pub use tree::Tree;
 pub(crate) use tree::{ENTRY_BYTES_MAX, Entry};
+pub use tree::{Form, Tree};
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -50,6 +51,8 @@ pub struct Declared {
     pub is_sparse: bool,
     /// Its trees have tails (A25).
     pub appends: bool,
+    /// The last field of the key counts the entities of each tree (A29).
+    pub is_numbered: bool,
 }
 
 /// Where an entity has one field of an index.
@@ -65,10 +68,6 @@ pub struct Column {
 
 /// The values of `equal` and of `order`, as a state holds them.
 pub type Fields = [Bytes<ENTRY_BYTES_MAX>; 2];
-
-/// All fields of a state that any of its indexes has, before a change and after it. While they stay as they are, so do
-/// its entries.
-pub type IndexedState = Bytes<255>;
 
 impl Declared {
     pub(crate) fn tree(&self, kind: &Kind, equal: &[u8]) -> Tree {
@@ -93,14 +92,25 @@ impl Declared {
             }
             false => key::inline(0, 0, &hash),
         };
-        Tree { root, width: self.order_bytes + kind.key_bytes, has_tail: self.appends }
+        Tree { root, width: self.order_bytes + kind.key_bytes, form: self.form() }
     }
 
-    /// The kind of the id that is all of `equal`, if the index appends and the names of that kind are hashes.
+    #[inline(always)]
+    fn form(&self) -> Form {
+        if self.is_numbered {
+            Form::Numbered { order_bytes: self.order_bytes }
+        } else if self.appends {
+            Form::Appends
+        } else {
+            Form::Plain
+        }
+    }
+
+    /// The kind of the id that is all of `equal`, if the index is not plain and the names of that kind are hashes.
     #[inline(always)]
     pub(crate) fn hashed_owner(&self) -> Option<&'static Kind> {
         let is_alone = matches!(self.equal, Shape::Tuple([_]));
-        self.first_id().filter(|of| self.appends && is_alone && of.has_hashed_key())
+        self.first_id().filter(|of| self.form() != Form::Plain && is_alone && of.has_hashed_key())
     }
 
     /// Such an owner's name is a hash already. So the index only moves it by a number of its own (A25): the FNV-1a of
@@ -130,6 +140,9 @@ impl Declared {
         }
         if self.appends {
             json["appends"] = true.into();
+        }
+        if self.is_numbered {
+            json["numbered"] = true.into();
         }
         json
     }
@@ -363,6 +376,10 @@ pub(crate) fn check(kinds: &[Kind], version: u16, states: &BTreeMap<EntityId, &[
     let mut unclaimed: Pages<'_> = states.clone();
     unclaimed.retain(|entity, _| is_page(*entity));
     for (tree, entries) in trees {
+        let mut entries = Vec::from_iter(entries);
+        if let Some(series) = tree.series() {
+            entries = series.check_end(&entries, &mut unclaimed)?;
+        }
         let found = tree.check_invariants(&mut unclaimed)?;
         if !found.iter().copied().eq(entries.iter().map(|entry| &entry[..])) {
             return Err(format!(

@@ -42,8 +42,22 @@ pub struct Tree {
     pub root: EntityId,
     /// Bytes of each entry.
     pub width: usize,
-    /// Its highest entries lie in a page beside it (`tail.rs`).
-    pub has_tail: bool,
+    /// Which entries it has.
+    pub form: Form,
+}
+
+/// How an index stores its entries.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Form {
+    /// The tree has them all.
+    Plain,
+    /// The highest lie in a page beside the tree (`tail.rs`).
+    Appends,
+    /// The tree has a few, and the others follow from their numbers (`series.rs`).
+    Numbered {
+        /// Bytes of an entry before its id.
+        order_bytes: usize,
+    },
 }
 
 /// A search for the first entry from a bound on.
@@ -100,6 +114,7 @@ impl<'a> Page<'a> {
 impl Tree {
     /// The root is page 0. The others lie in its partition, and far from the pages of other trees.
     #[must_use]
+    #[inline]
     pub fn name(self, page: u64) -> EntityId {
         const HASH: u128 = ((1 << 88) - 1) << 32;
         EntityId(self.root.0 ^ u128::from(page).wrapping_mul(0x9e_3779_b97f_4a7c_15f3_9cc1) << 32 & HASH)
@@ -131,10 +146,15 @@ impl Tree {
     }
 
     /// Adds an entry, unless it is there.
+    #[inline(always)]
     pub fn insert(self, view: View<'_>, entry: &[u8]) {
         self.assert_width(entry);
         view.count_entry();
-        if self.has_tail { self.insert_at_tail(view, entry) } else { self.insert_in_tree(view, entry) }
+        match self.series() {
+            Some(series) => series.insert(view, entry),
+            None if self.form == Form::Appends => self.insert_at_tail(view, entry),
+            None => self.insert_in_tree(view, entry),
+        }
     }
 
     pub(super) fn insert_in_tree(self, view: View<'_>, entry: &[u8]) {
@@ -209,10 +229,10 @@ impl Tree {
     pub fn remove(self, view: View<'_>, entry: &[u8]) {
         self.assert_width(entry);
         view.count_entry();
-        if self.has_tail {
-            self.remove_at_tail(view, entry);
-        } else {
-            self.remove_below(view, 0, entry);
+        match self.series() {
+            Some(series) => series.remove(view, entry),
+            None if self.form == Form::Appends => _ = self.remove_at_tail(view, entry),
+            None => _ = self.remove_below(view, 0, entry),
         }
     }
 
@@ -253,6 +273,7 @@ impl Tree {
 
     /// An entry of another length would shift all later cells of its page, and such a bound would sort wrongly.
     #[track_caller]
+    #[inline]
     pub(super) fn assert_width(self, entry: &[u8]) {
         assert!(
             entry.len() == self.width,
@@ -272,7 +293,11 @@ impl Tree {
     ) -> Option<Entry> {
         view.count_entry();
         let seek = Seek { from, reverse, ahead };
-        if self.has_tail { self.seek_with_tail(view, &seek) } else { self.seek_from(view, 0, &seek) }
+        if self.form == Form::Appends {
+            self.seek_with_tail(view, &seek)
+        } else {
+            self.seek_from(view, 0, &seek)
+        }
     }
 
     /// Searches from the root, or in the tail.
@@ -302,7 +327,7 @@ impl Tree {
 
     /// For checks: whether a search finds the entry.
     pub(crate) fn has(self, entry: &[u8], state: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>) -> bool {
-        self.has_tail && self.has_below(TAIL, entry, state) || self.has_below(0, entry, state)
+        self.form == Form::Appends && self.has_below(TAIL, entry, state) || self.has_below(0, entry, state)
     }
 
     fn has_below(self, page: u64, entry: &[u8], state: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>) -> bool {
@@ -314,9 +339,21 @@ impl Tree {
         }
     }
 
-    /// For checks: the bytes of entries in a page. Only a leaf has any.
+    /// For checks: what [`Tree::entry_bytes`] counts for this entry in all pages. `None` if a search does not find it.
+    pub(crate) fn counted_bytes(
+        self,
+        entry: &[u8],
+        state: &mut dyn FnMut(EntityId) -> Option<Vec<u8>>,
+    ) -> Option<usize> {
+        match self.series() {
+            Some(series) => Some(series.times_counted(entry, state)? * self.width),
+            None => self.has(entry, state).then_some(self.width),
+        }
+    }
+
+    /// For checks: the bytes of entries that a page stands for. An inner page has none.
     pub(crate) fn entry_bytes(page: &[u8]) -> usize {
-        if page[0] == 0 { page.len() - HEAD_BYTES } else { 0 }
+        if page[0] == 0 { page.len() - HEAD_BYTES } else { Tree::series_bytes(page).unwrap_or(0) }
     }
 
     /// Walks the whole tree, and returns its entries in order. The error names an invariant that does not hold.
@@ -327,7 +364,9 @@ impl Tree {
         if walk.unclaimed.contains_key(&self.root) {
             walk.visit(Expected { number: 0, level: None, from: Bound::Unbounded, below: Bound::Unbounded })?;
         }
-        if self.has_tail && (!walk.entries.is_empty() || walk.unclaimed.contains_key(&self.name(TAIL))) {
+        if self.form == Form::Appends
+            && (!walk.entries.is_empty() || walk.unclaimed.contains_key(&self.name(TAIL)))
+        {
             let from = walk.entries.last().map_or(Bound::Unbounded, |highest| Bound::Excluded(*highest));
             walk.visit(Expected { number: TAIL, level: Some(0), from, below: Bound::Unbounded })?;
         }
@@ -417,12 +456,14 @@ impl<'a> Walk<'a, '_> {
     }
 }
 
+#[inline]
 pub(super) fn head(level: u8, made: u64) -> [u8; HEAD_BYTES] {
     let [head @ .., _] = (made << 8 | u64::from(level)).to_le_bytes();
     head
 }
 
-fn number_in(bytes: &[u8]) -> u64 {
+#[inline]
+pub(super) fn number_in(bytes: &[u8]) -> u64 {
     bytes[..NUMBER_BYTES].iter().rfold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
@@ -431,7 +472,7 @@ pub(super) const PAGE_BYTES: usize = 512;
 const NUMBER_BYTES: usize = 6;
 pub(super) const HEAD_BYTES: usize = 1 + NUMBER_BYTES;
 
-/// The number of the tail. No cell can name it.
+/// The number of the tail, or of the end of a series. No cell can name it.
 pub(super) const TAIL: u64 = 1 << (8 * NUMBER_BYTES);
 
 const _: () = assert!(
