@@ -13,7 +13,7 @@ use crate::{Currency, Reference, Totals, chart, totals};
 /// One line of an account's statement.
 #[derive(Entity)]
 #[entity(kind = 5, id = (books: u16, account_number: u32, number: u64), partition = books, large, compact, history)]
-#[index(statement, equal(account), order(at, number), appends)]
+#[index(statement, equal(account), order(at, number), numbered)]
 pub struct Line {
     pub account: Id<Account>,
     pub at: Time,
@@ -115,6 +115,10 @@ fn add_line(tx: &mut Tx, movement: &Movement, side: Side) -> Result<Booked, Refu
     let account = tx.update(id, |account| booked = Some(movement.change(account, side, at)));
     let booked = booked.ok_or(not_found)?;
     let account = account?;
+    // `book` refuses this date. The index would take such a line for a fault of the rules.
+    if movement.at.is_some_and(|at| at < booked.was_settled) {
+        return Ok(booked);
+    }
     let line = Line {
         account: id,
         at,

@@ -97,7 +97,7 @@ fn g28_a_shard_whose_domains_reach_turns_to_runs_however_much_memory_it_has() {
     site.format(&[]);
     let engine = site.start();
     // They make 69,000 entities.
-    let to = format!("drive transfers --to {} --size 20 --count 22000", engine.address());
+    let to = format!("drive transfers --to {} --size 20 --count 23000", engine.address());
     succeeds(run_in(None, &built("examples/applications")).args(to.split(' ')).spawn().unwrap());
     ask_until(&engine, "/metrics", |_| metric(&engine, "history_rows_total") > 0);
     engine.stop();

@@ -179,7 +179,7 @@ export const app = domain("ledger", {
             compact: true,
             history: true,
             state: Line,
-            indexes: { statement: { equal: ["account"], order: ["at", "number"], appends: true } },
+            indexes: { statement: { equal: ["account"], order: ["at", "number"], numbered: true } },
         },
         totals: {
             kind: 6,
