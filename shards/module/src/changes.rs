@@ -60,9 +60,9 @@ impl Breaches<'_> {
         }
         self.compare_fields(name, &old.fields, &new.fields);
         for index in new.indexes.iter().filter(|index| index.numbered).map(|index| &index.name) {
-            if old.indexes.iter().all(|known| known.name != *index) {
+            if old.indexes.iter().all(|known| known.name != *index || !known.numbered) {
                 self.add(format!(
-                    "`{name}` exists, so its new index `{index}` cannot be `numbered`: use `appends`"
+                    "`{name}` exists, so its index `{index}` cannot be `numbered`: only a new kind takes that mark"
                 ));
             }
         }
@@ -71,7 +71,9 @@ impl Breaches<'_> {
         indexes.dedup();
         for index in indexes {
             let [was, is] = [old, new].map(|kind| kind.indexes.iter().filter(|it| it.name == *index));
-            if !was.eq(is) {
+            // The loop above has named a new mark, for which a new name is no remedy.
+            let is_newly_numbered = is.clone().any(|it| it.numbered) && !was.clone().any(|it| it.numbered);
+            if !is_newly_numbered && !was.eq(is) {
                 self.add(format!("the index `{index}` of `{name}` has changed or is gone: keep it, and add one with a new name"));
             }
         }
@@ -318,7 +320,8 @@ mod tests {
         let new = tally(|it| it.kinds[0].indexes[0].numbered = true);
         let found = breaches(&tally(|it| it.kinds[0].indexes.clear()), &new);
         assert!(found.len() == 1 && found[0].contains("cannot be `numbered`"), "{found:?}");
-        assert!(breaches(&tally(|_| {}), &new)[0].contains("has changed"));
+        assert_eq!(breaches(&tally(|_| {}), &new), found);
+        assert!(breaches(&new, &tally(|_| {}))[0].contains("has changed"));
         assert_eq!([breaches(&tally(|it| it.kinds.clear()), &new), breaches(&new, &new)].concat(), [""; 0]);
     }
 

@@ -203,7 +203,7 @@ fn a29_whatever_would_break_a_series_is_a_fault_that_says_why_and_changes_nothin
         assert_eq!((ending.status, ending.changes.len()), (Status::Fault, 0), "{event}");
         let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| submit(&mut tills, event)));
         let said = panic.unwrap_err().downcast::<String>().unwrap();
-        assert!(said.contains(words), "{said}");
+        assert!(said.contains(words) && said.contains("`roll`"), "{said}");
     }
     submit(&mut tills, json!({"copy": {"slip": slip(6)}})).unwrap();
     assert_eq!(Vec::from_iter(tills.scan_range(roll()).iter().map(|slip| slip["copies"].clone())), [0, 1, 0]);

@@ -98,7 +98,7 @@ impl Declared {
     #[inline(always)]
     fn form(&self) -> Form {
         if self.is_numbered {
-            Form::Numbered { order_bytes: self.order_bytes }
+            Form::Numbered { order_bytes: self.order_bytes, index: self.name }
         } else if self.appends {
             Form::Appends
         } else {
