@@ -120,6 +120,20 @@ impl Sheet {
         self.homes[step.claimed()].iter().fold(0, |span, home| span | bit(*home))
     }
 
+    /// The one home of all events, if each of them runs and each name is in use.
+    pub(super) fn home_of_all(&self) -> Option<u8> {
+        let home = *self.homes.first().filter(|home| **home != EVERYWHERE)?;
+        // Without an early end the compiler compares many at once.
+        let differences = self.homes.iter().fold(0, |all, other| all | other ^ home);
+        let mut uses = 0;
+        let all_run = differences == 0
+            && self.steps.iter().all(|step| {
+                uses += usize::from(step.claimed_uses);
+                step.runs()
+            });
+        (all_run && uses == self.names.len()).then_some(home)
+    }
+
     /// The event or the transaction at this index does not run after all. Its names stay behind, and nobody uses them.
     pub(super) fn overrule(&mut self, index: usize, why: Unrun) {
         self.steps[index].claimed_uses = 0;
@@ -263,3 +277,46 @@ pub(super) const EVERYWHERE: u8 = u8::MAX;
 
 const _: () = assert!(STRIPE_EVENTS_MAX <= u16::MAX as usize, "an index fits a step");
 const _: () = assert!(size_of::<Step>() <= 32, "two steps share a cache line");
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::EntityId;
+
+    use super::*;
+
+    /// Each event runs, and has a use at each of its homes.
+    fn sheet(events: &[&[u8]]) -> Sheet {
+        let mut sheet = Sheet::default();
+        for (index, homes) in (0..).zip(events) {
+            let step = Step::undecided(index, 0, DomainId(1), sheet.names.len() as u32);
+            sheet.steps.push(Step {
+                claimed_uses: homes.len() as u16,
+                decision: Decision::RunUnrecorded,
+                ..step
+            });
+            sheet.names.extend(homes.iter().map(|_| Name::new(DomainId(1), EntityId(7))));
+            sheet.homes.extend_from_slice(homes);
+        }
+        sheet
+    }
+
+    #[test]
+    fn a_sheet_goes_whole_only_to_the_home_of_every_use() {
+        assert_eq!(sheet(&[&[3, 3], &[3]]).home_of_all(), Some(3));
+        assert_eq!(sheet(&[&[3, 3], &[2]]).home_of_all(), None);
+        assert_eq!(sheet(&[&[3, 2], &[3]]).home_of_all(), None);
+        assert_eq!(sheet(&[&[EVERYWHERE]]).home_of_all(), None);
+        assert_eq!(sheet(&[]).home_of_all(), None);
+    }
+
+    #[test]
+    fn a_sheet_does_not_go_whole_if_an_event_does_not_run() {
+        let mut overruled = sheet(&[&[3], &[3, 3]]);
+        overruled.overrule(1, Unrun::Full);
+        assert_eq!(overruled.home_of_all(), None);
+
+        let mut unreadable = sheet(&[&[3]]);
+        unreadable.steps.push(Step::unreadable(1));
+        assert_eq!(unreadable.home_of_all(), None);
+    }
+}

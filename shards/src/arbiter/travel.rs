@@ -95,7 +95,10 @@ impl Travel {
             return self.send(stripe, stripe.mask, outbox);
         }
         self.round = Round::Final;
-        let homes = self.deal(rules, sheet, 0..sheet.steps.len());
+        let homes = match sheet.home_of_all() {
+            Some(home) => self.deal_all_to(home.into(), sheet),
+            None => self.deal(rules, sheet, 0..sheet.steps.len()),
+        };
         let lowest = homes.trailing_zeros() as usize;
         if homes.is_power_of_two() && self.parcel(lowest).steps.len() == sheet.steps.len() {
             self.only_home = Some(lowest);
@@ -148,6 +151,18 @@ impl Travel {
             }
         }
         homes
+    }
+
+    /// The same for a whole sheet, each of whose events runs at this home alone.
+    fn deal_all_to(&mut self, home: usize, sheet: &Sheet) -> u64 {
+        self.dealt = sheet.steps.len();
+        let parcel = self.parcel(home);
+        parcel.steps.extend_from_slice(&sheet.steps);
+        parcel.names.extend_from_slice(&sheet.names);
+        if sheet.reaches {
+            parcel.note_span(1 << home);
+        }
+        1 << home
     }
 
     /// Sends these homes their parcels. Each other home of the mask gets an empty claim, so that it does not wait.
