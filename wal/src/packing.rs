@@ -15,6 +15,8 @@
 //! A general compressor searches for repetitions. Here their distance is known, so a word takes a few instructions and
 //! no branch.
 
+use core::cell::Cell;
+
 use assize_lanes::{EightWords, pack_differences};
 
 use crate::block::BlockBuffer;
@@ -104,13 +106,41 @@ pub(crate) fn unpack(packed: &[u8]) -> Option<BlockBuffer> {
     let mut buffer = BlockBuffer::for_record(length);
     let (words, _) = buffer.extend_stale(length).as_chunks_mut::<WORD_BYTES>();
     words[..row].as_flattened_mut().copy_from_slice(first);
-    for at in 0..others {
+    let unpacked = unpack_blocks(lengths, &mut bytes, words, row);
+    for at in unpacked..others {
         let length = usize::from(lengths[at / 2] >> (at % 2 * 4) & 15);
         let difference = u64::from_le_bytes(*bytes.first_chunk()?) & LOW_BYTES.get(length)?;
         words[at + row] = (u64::from_le_bytes(words[at]) ^ difference).to_le_bytes();
         bytes = &bytes[length..];
     }
     (bytes == [0; WORD_BYTES]).then_some(buffer)
+}
+
+/// Unpacks the words behind the first row eight at a time, and says how many. It stops before the end of `bytes` is
+/// near, and at a length that no word has.
+fn unpack_blocks(lengths: &[u8], bytes: &mut &[u8], words: &mut [Word], row: usize) -> usize {
+    // A row may be shorter than a block, so a word may depend on one of its own block.
+    let words = Cell::from_mut(words).as_slice_of_cells();
+    let above = words.as_chunks::<TOGETHER>().0;
+    let blocks = words[row..].as_chunks::<TOGETHER>().0;
+    let mut unpacked = 0;
+    for ((block, above), lengths) in blocks.iter().zip(above).zip(lengths.as_chunks().0) {
+        let lengths = u32::from_le_bytes(*lengths);
+        let has_long_one = lengths >> 3 & (lengths | lengths >> 1 | lengths >> 2) & 0x1111_1111 != 0;
+        // Any half bytes stay within so many, so the compiler checks no bounds.
+        let Some(window) = bytes.first_chunk::<{ 16 * TOGETHER }>().filter(|_| !has_long_one) else { break };
+        let mut end = 0;
+        for at in 0..TOGETHER {
+            let length = (lengths >> (4 * at) & 15) as usize;
+            let whole = u64::from_le_bytes(*window[end..].first_chunk().expect("the window has room"));
+            let difference = whole & LOW_BYTES[length.min(WORD_BYTES)];
+            block[at].set((u64::from_le_bytes(above[at].get()) ^ difference).to_le_bytes());
+            end += length;
+        }
+        *bytes = &bytes[end..];
+        unpacked += TOGETHER;
+    }
+    unpacked
 }
 
 /// The length of a row depends on the domain's responses, so a sample from the middle decides.
@@ -200,6 +230,21 @@ mod tests {
             pack_differences(words.as_chunks().0, &above, &mut other_lengths, &mut other_bytes)
         {
             assert_eq!((other_lengths, &other_bytes[..other]), (lengths, &bytes[..end]));
+        }
+    }
+
+    #[test]
+    fn a_length_that_no_word_has_is_refused_wherever_it_stands() {
+        let packed = packed(&table(4000, &[8, 0, 8, 0])).expect("it saves blocks");
+        let row = usize::from(packed[4]);
+        // One length grows by as much as a later one shrinks, so that only its own size is wrong.
+        for (at, wrong) in (0..16).flat_map(|at| (9..16).map(move |wrong| (at, wrong))) {
+            let mut spoilt = packed.clone();
+            let lengths = &mut spoilt[(1 + row) * WORD_BYTES..];
+            assert_eq!([lengths[at], lengths[at + 1]], [0x08; 2]);
+            lengths[at] = wrong;
+            lengths[at + 1] = 16 - wrong;
+            assert!(unpack(&spoilt).is_none(), "{wrong} at {at}");
         }
     }
 
