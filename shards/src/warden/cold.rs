@@ -276,15 +276,21 @@ impl Warden {
     /// Takes up the next keys of a checkpoint as cold ones.
     pub(super) fn restore_cold(&mut self, keys: &[[u8; SAVED_KEY_BYTES]]) {
         let first: u64 = self.next;
-        for (at, key) in keys.iter().enumerate() {
-            let number: u64 = first + at as u64;
-            if !self.cold.tables.back().is_some_and(|table| table.takes(number)) {
-                self.has_table_for(number, TABLE_KEYS_MAX);
+        let mut hashes = [0; RESTORED_TOGETHER];
+        for (from, keys) in (first..).step_by(RESTORED_TOGETHER).zip(keys.chunks(RESTORED_TOGETHER)) {
+            for (hash, key) in hashes.iter_mut().zip(keys) {
+                *hash = self.cold.hash(Entry::from_bytes(key).key());
             }
-            if let (Some(later), Some(table)) = (keys.get(at + AHEAD), self.cold.tables.back()) {
-                table.prefetch(self.cold.hash(Entry::from_bytes(later).key()));
+            if let Some(table) = self.cold.tables.back() {
+                table.fetch(&hashes[..keys.len()]);
             }
-            self.add_cold(number, Entry::from_bytes(key));
+            for ((number, key), hash) in (from..).zip(keys).zip(&hashes) {
+                if !self.cold.tables.back().is_some_and(|table| table.takes(number)) {
+                    self.has_table_for(number, TABLE_KEYS_MAX);
+                }
+                let table = self.cold.tables.back_mut().expect("one takes the key");
+                table.insert(*hash, number, Entry::from_bytes(key).time());
+            }
         }
         self.skip_to(first + keys.len() as u64);
     }
@@ -299,6 +305,9 @@ impl Warden {
 
 /// More keys would leave too few bits of a slot for the hash.
 const TABLE_KEYS_MAX: u64 = 32 << 20;
+
+/// A start fetches the buckets of so many keys at once. They stay in the nearest cache until the keys are added.
+const RESTORED_TOGETHER: usize = 128;
 
 /// The memory of so many keys is cleared in one step at least: a megabyte.
 const CLEARED_TOGETHER: u64 = 200_000;

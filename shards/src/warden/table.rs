@@ -12,7 +12,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use crate::index::Bucket;
 use crate::pieces;
-use crate::prefetch::prefetch;
+use crate::prefetch::{fetch_all, prefetch};
 
 #[derive(Default)]
 pub(super) struct Table {
@@ -62,6 +62,11 @@ impl Table {
     #[inline]
     pub(super) fn prefetch(&self, hash: u64) {
         prefetch(&self.buckets[self.home(hash)].0[0]);
+    }
+
+    /// Brings the buckets of these hashes into the cache. Their misses overlap.
+    pub(super) fn fetch(&self, hashes: &[u64]) {
+        fetch_all(hashes.iter().map(|hash| self.buckets[self.home(*hash)].0[0]));
     }
 
     /// Adds a key whose number is above all here. Those that are skipped have expired.
