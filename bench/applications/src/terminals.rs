@@ -30,6 +30,26 @@ pub fn ask<L: Logic>(client: &mut Client, query: &L) -> L::Response {
     Typed::<L>::decode(&answer.response).unwrap_or_else(|| panic!("{answer:?}"))
 }
 
+/// Runs all of these queries at once, and returns their answers in any order.
+pub fn ask_all<L: Logic>(client: &mut Client, queries: impl Iterator<Item = L>) -> Vec<L::Response> {
+    let mut waiting: HashMap<u64, L> =
+        queries.map(|query| (client.enqueue_query(&event(&query)).expect("it fits"), query)).collect();
+    let mut answers = Vec::new();
+    while !waiting.is_empty() {
+        client.poll(Duration::from_millis(1)).expect("the client waits");
+        while let Some((number, read)) = client.poll_read() {
+            let query = waiting.remove(&number).expect("it was sent");
+            let answer = read[0].state.as_deref().and_then(QueryAnswer::parse).expect("it is a query");
+            if answer.reason == QUERY_LOST {
+                waiting.insert(client.enqueue_query(&event(&query)).expect("it fits"), query);
+            } else {
+                answers.push(Typed::<L>::decode(&answer.response).unwrap_or_else(|| panic!("{answer:?}")));
+            }
+        }
+    }
+    answers
+}
+
 /// Has all of these applied, in any order.
 pub fn submit<L: Logic>(client: &mut Client, events: impl IntoIterator<Item = L>) {
     run(client, (4000, None), events.into_iter().map(Call::Applied));

@@ -9,7 +9,7 @@ use assize_typed::{Id, Text, Uuid};
 use clap::ValueEnum;
 use ledger::{Account, Answer, Figures, Ledger, Leg, Limit, NewAccount, Transfer};
 
-use crate::terminals::{ask, event, submit};
+use crate::terminals::{ask_all, event, submit};
 
 /// The order of the transfers' ids.
 #[derive(Clone, Copy, ValueEnum)]
@@ -47,13 +47,14 @@ impl Accounts {
     /// Panics unless their statements come to so many transfers.
     pub(crate) fn audit(self, client: &mut Client, transfers: u32) {
         let mut sums = [0; 2];
-        for number in 0..self.count {
-            let Answer::Balance(Figures { debits, credits, .. }) =
-                ask(client, &Ledger::Balance { account: self.id(number), at: None })
-            else {
-                panic!("no balance");
-            };
-            sums = [sums[0] + debits, sums[1] + credits];
+        // Each balance reads a line from the disk. One after the other, a million would take minutes.
+        for first in (0..self.count).step_by(AUDITED_TOGETHER) {
+            let numbers = (first..self.count).take(AUDITED_TOGETHER);
+            let queries = numbers.map(|number| Ledger::Balance { account: self.id(number), at: None });
+            for answer in ask_all(client, queries) {
+                let Answer::Balance(Figures { debits, credits, .. }) = answer else { panic!("no balance") };
+                sums = [sums[0] + debits, sums[1] + credits];
+            }
         }
         assert_eq!(sums, [u128::from(transfers); 2], "the books");
     }
@@ -170,3 +171,5 @@ fn transfer(books: u16, [transfer, debit, credit]: [u128; 3]) -> Ledger {
         user_data: None,
     })
 }
+
+const AUDITED_TOGETHER: usize = 1000;
