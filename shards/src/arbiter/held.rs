@@ -139,7 +139,7 @@ impl<'a> HeldRunner<'a> {
         {
             return Some(piece);
         }
-        self.turn.reacher.lookahead.advance(step.uses(), self.script.names, self.records.entities);
+        self.turn.reacher.lookahead.advance(step.uses(), self.script.names, &logic, self.records.entities);
         let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, &mut self.turn.known)
             .storing_in(target);
         let engine = self.script.versions.engine();

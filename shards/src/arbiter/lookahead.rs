@@ -3,14 +3,16 @@
 //! A state is up to four cache misses away: bucket, record, place of a large state, and its bytes. A walk down an index
 //! takes that for each page, one after the other. So the names pass through a pipeline with one stage for each miss.
 //! Nobody knows an event's pages before it runs, but they are mostly those of the last events on the same entity.
+//! The name of a page *beside* an entity follows from the entity's name, so it needs no such guess (A32).
 
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use assize_domain::reach::Draft;
-use assize_wire::EntityId;
+use assize_domain::reach::{Draft, PageBeside};
+use assize_wire::{DomainId, EntityId};
 use zerocopy::IntoBytes;
 
+use super::rules::Logic;
 use crate::lsm::memtable::Entities;
 use crate::name::Name;
 use crate::prefetch::{prefetch, prefetch_behind};
@@ -20,13 +22,22 @@ use crate::prefetch::{prefetch, prefetch_behind};
 pub(super) struct Lookahead {
     /// The name that enters the pipeline next.
     entered: usize,
+    /// Of the named entities that have trails.
     hashes: Vec<u64>,
     records: Vec<u32>,
-    pages: Vec<Hint>,
+    /// Of the other entities, and of the pages beside them.
+    untrailed: Vec<Untrailed>,
+    /// The pages of the trails join those.
+    untrailed_records: Vec<Hint>,
     /// The places of large states.
     states: Vec<Hint>,
     /// By the record of a named entity. Several share one.
     trails: Vec<Trail>,
+}
+
+struct Untrailed {
+    hash: u64,
+    is_appended: bool,
 }
 
 /// The records of the pages that the last event on an entity has used.
@@ -49,21 +60,27 @@ impl Lookahead {
         self.trails.resize(TRAILS, Trail { pages: [Hint::NONE; TRAIL_PAGES], repeated: 0 });
     }
 
-    /// The event that uses these of the parcel's names runs next.
+    /// The event that uses these of the parcel's names runs next, under this logic.
     #[inline]
-    pub(super) fn advance(&mut self, uses: Range<usize>, names: &[Name], entities: &mut Entities) {
+    pub(super) fn advance(
+        &mut self,
+        uses: Range<usize>,
+        names: &[Name],
+        logic: &Logic<'_>,
+        entities: &mut Entities,
+    ) {
         self.entered = self.entered.max(uses.start);
         while self.entered < uses.end + STAGES * GROUP_NAMES {
             let rest = names.get(self.entered..).unwrap_or_default();
-            self.move_on(&rest[..rest.len().min(GROUP_NAMES)], entities);
+            self.move_on(&rest[..rest.len().min(GROUP_NAMES)], logic.id, logic.pages_beside(), entities);
             prefetch_behind(rest.as_bytes(), 0..GROUP_NAMES * size_of::<Name>());
             self.entered += GROUP_NAMES;
         }
     }
 
-    /// Each group in the pipeline takes its next stage, and this one enters.
+    /// Each group in the pipeline takes its next stage, and this one enters. `beside` is that of this domain.
     #[inline(never)]
-    fn move_on(&mut self, names: &[Name], entities: &mut Entities) {
+    fn move_on(&mut self, names: &[Name], domain: DomainId, beside: &[PageBeside], entities: &mut Entities) {
         let trails = &self.trails[..TRAILS];
         for state in self.states.drain(..) {
             if state.is_appended() {
@@ -72,9 +89,9 @@ impl Lookahead {
                 entities.overflow.prefetch_state(state.number());
             }
         }
-        for page in self.pages.drain(..) {
-            if let Some(place) = entities.prefetch_place(page.number()) {
-                self.states.push(Hint::new(place, page.is_appended()));
+        for record in self.untrailed_records.drain(..) {
+            if let Some(place) = entities.prefetch_place(record.number()) {
+                self.states.push(Hint::new(place, record.is_appended()));
             }
         }
         for record in self.records.drain(..) {
@@ -84,7 +101,7 @@ impl Lookahead {
             let trail = &trails[record as usize % TRAILS];
             for page in &trail.pages[..trail.repeated as usize] {
                 entities.prefetch_record(page.number());
-                self.pages.push(*page);
+                self.untrailed_records.push(*page);
             }
         }
         for hash in self.hashes.drain(..) {
@@ -93,21 +110,42 @@ impl Lookahead {
             prefetch(&trails[record as usize % TRAILS]);
             self.records.push(record);
         }
+        for Untrailed { hash, is_appended } in self.untrailed.drain(..) {
+            let record = entities.guess(hash);
+            entities.prefetch_record(record);
+            self.untrailed_records.push(Hint::new(record, is_appended));
+        }
         for name in names {
-            if entities.may_have_record(name) {
-                let hash = entities.prefetch_name(name);
-                // An entity of history is mostly new, however many of its kind have been read.
-                entities.runs.history.prefetch(name, hash);
-                self.hashes.push(hash);
-            } else {
-                entities.runs.prefetch(name, entities.hash(name));
+            // The names of other domains are mostly few, and get trails.
+            self.enter(name, if name.domain() == domain { beside } else { &[] }, entities);
+        }
+    }
+
+    #[inline(always)]
+    fn enter(&mut self, name: &Name, beside: &[PageBeside], entities: &Entities) {
+        if !entities.may_have_record(name) {
+            return entities.runs.prefetch(name, entities.hash(name));
+        }
+        let hash = entities.prefetch_name(name);
+        // An entity of history is mostly new, however many of its kind have been read.
+        entities.runs.history.prefetch(name, hash);
+        let before = self.untrailed.len();
+        for page in beside {
+            if let Some(id) = page.of(name.id()) {
+                let hash = entities.prefetch_name(&Name::new(name.domain(), id));
+                self.untrailed.push(Untrailed { hash, is_appended: page.is_tail });
             }
+        }
+        if self.untrailed.len() == before {
+            self.hashes.push(hash);
+        } else {
+            self.untrailed.push(Untrailed { hash, is_appended: false });
         }
     }
 
     /// An event that names these entities has run in this draft, and has used a record that nobody had announced.
     #[inline(never)]
-    pub(super) fn learn(&mut self, named: &[EntityId], draft: &mut Draft) {
+    pub(super) fn learn(&mut self, named: &[EntityId], beside: &[PageBeside], draft: &mut Draft) {
         let mut used = [Hint::NONE; TRAIL_PAGES];
         let mut count = 0;
         for page in draft.present_pages().take(TRAIL_PAGES) {
@@ -118,9 +156,10 @@ impl Lookahead {
             return;
         }
         let named = &named[..named.len().min(NAMED_WITH_TRAILS)];
-        for (_, record) in
-            draft.present().filter(|(entity, _)| named.contains(entity)).take(NAMED_WITH_TRAILS)
-        {
+        let has_trail = |entity: &EntityId| {
+            named.contains(entity) && beside.iter().all(|page| page.of(*entity).is_none())
+        };
+        for (_, record) in draft.present().filter(|(entity, _)| has_trail(entity)).take(NAMED_WITH_TRAILS) {
             self.trails[record as usize % TRAILS].follow(used, count);
         }
     }
@@ -165,3 +204,36 @@ const NAMED_WITH_TRAILS: usize = 4;
 const TRAIL_PAGES: usize = 7;
 /// They take 1 MiB, from a shard's first held turn on.
 const TRAILS: usize = 1 << 15;
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::Slot;
+
+    use super::*;
+    use crate::Budget;
+
+    #[test]
+    fn a32_the_page_beside_an_entity_is_announced_before_any_event_has_used_it() {
+        let beside = PageBeside { owner_tag: 0x81, difference: 1 << 120 | 0x5a5a << 40, is_tail: false };
+        let owner = |number: u128| Name::new(DomainId(7), EntityId(0x81 << 120 | number << 32));
+        let page = |number| Name::new(DomainId(7), beside.of(owner(number).id()).unwrap());
+        let mut entities = Entities::new(10_000, 32, 1, &Budget::ALL);
+        for name in (0..1000).flat_map(|number| [owner(number), page(number)]) {
+            entities.create(&name, b"state", false, Slot(1));
+        }
+        let mut lookahead = Lookahead::default();
+        lookahead.restart();
+        let mut announce = |name: Name, domain| {
+            lookahead.move_on(&[name], domain, &[beside], &mut entities);
+            for _ in 1..STAGES {
+                lookahead.move_on(&[], domain, &[beside], &mut entities);
+            }
+            let page = Name::new(name.domain(), beside.of(name.id()).unwrap());
+            [name, page].map(|name| entities.load_recent(&name).is_some())
+        };
+        for number in 0..10 {
+            assert_eq!(announce(owner(number), DomainId(7)), [true, true]);
+            assert_eq!(announce(owner(500 + number), DomainId(8)), [true, false], "it is of another domain");
+        }
+    }
+}

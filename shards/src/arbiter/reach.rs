@@ -72,7 +72,7 @@ impl Reacher {
             return None;
         };
         if event.ground.take_surprise() {
-            self.lookahead.learn(&self.named, &mut self.draft);
+            self.lookahead.learn(&self.named, reach.pages_beside(), &mut self.draft);
         }
         Some(self.store_and_write(event, ended, target, out))
     }

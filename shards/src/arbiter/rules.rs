@@ -6,7 +6,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use assize_domain::reach::{Reach, Transition};
+use assize_domain::reach::{PageBeside, Reach, Transition};
 use assize_domain::{Domain, DomainRegistry, Homes};
 use assize_wire::annex::Detail;
 use assize_wire::outcome::{Outcome, Status};
@@ -164,6 +164,10 @@ pub(super) struct Logic<'a> {
 }
 
 impl Logic<'_> {
+    pub(super) fn pages_beside(&self) -> &[PageBeside] {
+        self.reach.map_or(&[], Reach::pages_beside)
+    }
+
     #[inline(always)]
     pub(super) fn variant_of(&self, payload: &[u8]) -> Variant {
         Variant::of(LogicVersion { domain: self.id, version: self.version }, payload)

@@ -2,11 +2,12 @@
 
 use alloc::vec::Vec;
 
-use assize_domain::reach::{Excess, ReachReason, Scope};
+use assize_domain::reach::{Excess, Reach as Reaching, ReachReason, Scope};
 use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason};
 use assize_shards::{DomainCall, PanicGuard, Purpose};
 use assize_wire::event::Event;
 use assize_wire::large::LARGE_RESPONSE_BYTES_MAX;
+use assize_wire::limits::EVENT_ENTITIES_MAX;
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
 use assize_wire::source::{Command, carried};
@@ -14,7 +15,7 @@ use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::RUN_BYTES_MAX;
 use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
-use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, ShardId};
+use assize_wire::{EngineVersion, LogicVersion, LogicVersions, ShardId};
 
 use super::submit::Turned;
 use super::transaction_size::{Reached, TransactionSize};
@@ -37,11 +38,23 @@ pub(super) struct Validator<'a> {
     pub(super) homes: Homes<'a>,
     /// Whether the version in force of that domain reaches, or a later one does.
     may_reach: bool,
-    /// The caller takes the names in `entities`. An event needs only their homes (A26).
-    needs_names: bool,
+    /// Whether the program has a later version of it.
+    has_later_version: bool,
+    needs: Needs,
     takes_catalog: bool,
     /// Of the last event, if it reaches.
     reached: Option<Reached>,
+}
+
+/// What the caller takes from the list of an event's entities.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Needs {
+    /// A single event needs only their homes (A31).
+    Homes,
+    /// A transaction also counts them (A26).
+    Outline,
+    /// A query reads them.
+    Names,
 }
 
 impl<'a> Validator<'a> {
@@ -61,7 +74,8 @@ impl<'a> Validator<'a> {
                 widest: Widest::default(),
                 homes,
                 may_reach: false,
-                needs_names: false,
+                has_later_version: false,
+                needs: Needs::Homes,
                 takes_catalog: *takes_catalog,
                 reached: None,
             },
@@ -95,16 +109,25 @@ impl<'a> Validator<'a> {
             *last = found
                 .filter(|_| self.takes_catalog || !domains.is_catalog(domain))
                 .map(|found| (domain, found));
-            *may_reach = domains.newest_of(domain).is_some_and(|newest| newest.reach().is_some());
+            let newest = domains.newest_of(domain);
+            *may_reach = newest.is_some_and(|newest| newest.reach().is_some());
+            self.has_later_version = newest.map(Domain::version) > logic.get(domain);
             *homes = domains.homes(LogicVersion { domain, version: logic.get(domain).unwrap_or(0) });
         }
         let (_, domain) = last.ok_or(EngineReason::UnknownDomain as u16)?;
         entities.clear();
         let mut named = Ok(());
         let call = DomainCall::outside_log(Purpose::Entities, event.domain(), event.payload());
-        let in_force = if *may_reach { domain.reach().filter(|_| !self.needs_names) } else { None };
+        let in_force = if *may_reach { domain.reach().filter(|_| self.needs != Needs::Names) } else { None };
         let mut name = || {
-            if !in_force.is_some_and(|reach| reach.outline(event.payload(), entities, &mut |_, _| {})) {
+            let ids_max = limits.event_entities_max.min(EVENT_ENTITIES_MAX);
+            let for_homes = in_force.filter(|_| self.needs == Needs::Homes);
+            if let Some(stand_in) =
+                for_homes.and_then(|reach| reach.stand_in_for_all(event.payload(), ids_max))
+            {
+                entities.push(stand_in);
+            } else if !in_force.is_some_and(|reach| reach.outline(event.payload(), entities, &mut |_, _| {}))
+            {
                 entities.clear();
                 named = domain.entities(event, entities);
             }
@@ -139,48 +162,65 @@ impl<'a> Validator<'a> {
     /// The homes of such an event, and the room for its outcome (A1, A9).
     #[inline(never)]
     fn reaching(&mut self, event: &Event<'_>, in_force: &dyn Domain, reach: &mut Reach) -> Result<(), u16> {
-        if let Some(own) = in_force.reach() {
-            if self.logic.engine() < EngineVersion::V8 {
-                return Err(ReachReason::NeedsUpgrade.number());
-            }
-            let response_bytes = match self.logic.engine() >= EngineVersion::V9 {
-                // Version 9 may be in force by the time that it runs.
-                _ if own.is_scan(event.payload()) => LARGE_RESPONSE_BYTES_MAX,
-                true => own.response_bytes_of(event.payload()),
-                false => own.response_bytes_max(),
-            };
-            self.reached =
-                Some(Reached { response_bytes, changed_bytes: own.scope(event.payload()).changed_bytes });
+        let own = in_force.reach();
+        if own.is_some() && self.logic.engine() < EngineVersion::V8 {
+            return Err(ReachReason::NeedsUpgrade.number());
         }
-        let named: &[EntityId] = self.entities.as_slice();
-        let is_only_shard = self.routing.shards == 1;
-        if is_only_shard {
+        if self.routing.shards == 1 {
             reach.homes = 1;
         } else {
-            named.iter().for_each(|entity| reach.homes |= 1 << self.homes.of(&self.routing, *entity).0);
+            for entity in self.entities.as_slice() {
+                reach.homes |= 1 << self.homes.of(&self.routing, *entity).0;
+            }
+        }
+        if let Some(own) = own {
+            let changed_bytes = self.allow_for(own, event, reach).changed_bytes;
+            // Only a transaction adds these up.
+            if self.needs == Needs::Outline {
+                self.reached =
+                    Some(Reached { response_bytes: self.response_bytes(own, event), changed_bytes });
+            }
         }
         // A later version may be in force by the time that it runs.
-        let versions =
-            self.domains.iter().filter(|it| it.id() == in_force.id() && it.version() >= in_force.version());
-        for later in versions.filter_map(Domain::reach) {
-            let scope: Scope = later.scope(event.payload());
-            let is_scan = later.is_scan(event.payload());
-            let width = if is_scan { SCAN_WIDTH } else { width_of(later, scope.changed_bytes) };
-            self.widest.entities = self.widest.entities.max(width);
-            self.widest.has_scan |= is_scan;
-            if !is_only_shard && scope.is_everywhere(&self.homes, named) {
-                reach.homes = u64::MAX >> (64 - self.routing.shards);
+        if self.has_later_version {
+            let is_later = |it: &&dyn Domain| it.id() == in_force.id() && it.version() > in_force.version();
+            for later in self.domains.iter().filter(is_later).filter_map(Domain::reach) {
+                self.allow_for(later, event, reach);
             }
         }
         reach.is_cross = reach.homes.count_ones() > 1;
-        reach.holds_homes = reach.is_cross && in_force.reach().is_some() && self.homes.are_partitioned();
+        reach.holds_homes = reach.is_cross && own.is_some() && self.homes.are_partitioned();
         Ok(())
+    }
+
+    /// Adds the room and the homes that an event needs under one version of its domain.
+    #[inline(always)]
+    fn allow_for(&mut self, version: &dyn Reaching, event: &Event<'_>, reach: &mut Reach) -> Scope {
+        let scope = version.scope(event.payload());
+        let is_scan = version.is_scan(event.payload());
+        let width = if is_scan { SCAN_WIDTH } else { width_of(version, scope.changed_bytes) };
+        self.widest.entities = self.widest.entities.max(width);
+        self.widest.has_scan |= is_scan;
+        if self.routing.shards > 1 && scope.is_everywhere(&self.homes, self.entities.as_slice()) {
+            reach.homes = u64::MAX >> (64 - self.routing.shards);
+        }
+        scope
+    }
+
+    /// The most that an event returns.
+    fn response_bytes(&self, own: &dyn Reaching, event: &Event<'_>) -> usize {
+        match self.logic.engine() >= EngineVersion::V9 {
+            // Version 9 may be in force by the time that it runs.
+            _ if own.is_scan(event.payload()) => LARGE_RESPONSE_BYTES_MAX,
+            true => own.response_bytes_of(event.payload()),
+            false => own.response_bytes_max(),
+        }
     }
 
     /// The one home of a query (A6).
     pub(super) fn query(&mut self, event: &Event<'_>) -> Result<ShardId, u16> {
         let mut reach = Reach::default();
-        self.needs_names = true;
+        self.needs = Needs::Names;
         self.event(event, 0, &mut reach)?;
         let logic = self
             .last
@@ -224,9 +264,10 @@ impl<'a> Validator<'a> {
         (known, reach): (u64, &mut Reach),
         turned: &mut Vec<Turned>,
     ) -> bool {
-        let Err(Invalid { reason, failed, excess }) = self.members(transaction, known, reach) else {
-            return true;
-        };
+        self.needs = Needs::Outline;
+        let checked = self.members(transaction, known, reach);
+        self.needs = Needs::Homes;
+        let Err(Invalid { reason, failed, excess }) = checked else { return true };
         turned.push(Turned { index, status: Status::Invalid, reason, excess });
         turned.extend((0..u32::from(transaction.count())).map(|member| Turned {
             index: index + 1 + member,

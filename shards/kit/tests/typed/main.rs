@@ -3,6 +3,7 @@
 #[path = "../../../../engine/template/src/lib.rs"]
 #[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
 mod bank;
+mod beside;
 mod compact;
 mod dates;
 mod encoding;
