@@ -11,7 +11,7 @@ use crate::ctl::backup::{folder, path};
 use crate::engine::Engine;
 use crate::faces::{ask, ask_until};
 use crate::memory::metric;
-use crate::site::{Settings, Site, built, run_in};
+use crate::site::{Settings, Site, built, run_in, text};
 
 /// Sends the transfers with these numbers. The program then compares all statements with their count.
 fn transfers(sites: &[Site], after: u32, count: u32) -> Child {
@@ -71,6 +71,38 @@ fn g24_history_stays_whole_past_a_kill_a_take_over_and_a_restore_to_other_shards
     assert_eq!(listed(running.engine(0), "line"), 16_000);
     let capacity = &ask(running.engine(0), "GET", "/v1/status").json()["shards"][0]["entities_capacity"];
     assert_eq!(capacity, assize_shards::limits::ENTITY_CAPACITY_MAX, "G30: it has no limit to divide");
+}
+
+#[test]
+fn g35_the_next_checkpoint_frees_the_room_that_a_restore_has_taken_for_parts() {
+    let mut site = Site::new(Settings::small());
+    site.application.set(Some("ledger"));
+    site.more.replace("[memory]\nentities = \"16MiB\"\n".to_owned());
+    site.format(&["--entity-capacity", "auto"]);
+    let send = |engine: &Engine, after: u32, count: u32| {
+        let words =
+            format!("drive transfers --to {} --size 20 --after {after} --count {count}", engine.address());
+        succeeds(run_in(None, &built("examples/applications")).args(words.split(' ')).spawn().unwrap());
+    };
+    let engine = site.start();
+    send(&engine, 0, 100_000);
+    engine.stop();
+    let (backup, data) = (folder(), site.data());
+    own_ctl(&["backup", "take", path(backup.path()), "--data", path(&data)]);
+    fs::remove_dir_all(&data).unwrap();
+    let restore =
+        ["ctl", "restore", path(backup.path()), "--data", path(&data), "--replica", "0", "--shards", "2"];
+    let restored = run_in(None, &built("examples/applications")).args(restore).output().unwrap();
+    assert!(text(&restored).contains("each holds any number of entities"), "{}", text(&restored));
+    let segments_of_parts = || fs::read_dir(data.join("log-00002")).unwrap().count();
+    assert!(segments_of_parts() > 5, "{} segments show too little", segments_of_parts());
+
+    site.settings.cores[0].push(1);
+    let engine = site.start();
+    send(&engine, 100_000, 50_000);
+    ask_until(&engine, "/v1/status", |_| segments_of_parts() <= 5);
+    assert_eq!(listed(&engine, "account"), 20);
+    engine.stop();
 }
 
 #[test]

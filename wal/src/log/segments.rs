@@ -249,6 +249,13 @@ impl Segments {
         self.free.pop_front_if(|free| *free < self.fence)
     }
 
+    /// As many free segments stay as are in use, and one more. So the log can write all its records anew on a full disk.
+    pub(super) fn poll_surplus(&mut self) -> Option<SegmentId> {
+        let in_use = self.prepared_end.0 - self.first.0;
+        let has_surplus = self.free.len() as u64 > in_use + 1;
+        self.free.pop_front_if(|_| has_surplus)
+    }
+
     /// Panics when a promise at the head of this file is broken.
     pub(super) fn check_invariants(&self, identity: &LogIdentity) {
         let log = identity.log;

@@ -45,6 +45,7 @@ use assize_wire::{Ballot, EngineVersion, LogId, ReplicaId, Slot, StripeId};
 
 use crate::messages::ActiveCheckpoint;
 use crate::outbox::Outbox;
+use crate::output::Output;
 use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
@@ -293,11 +294,23 @@ impl<T: Copy> Storage<T> {
                 log.release(cut);
             }
         }
+        self.shrink_parts(out);
         self.outcomes.forget_released();
         let (stripes, outcomes) = (self.log.first_segment(), self.outcomes.log.first_segment());
         self.retention.forget(stripes, outcomes, self.keys.first_segment());
         self.stripes.handle_checkpoint(active.log_from);
         self.accepts.handle_checkpoint(active.log_from);
+    }
+
+    /// A restore or a take-over stores all entities as parts. Beside runs the later parts are small, so that room goes
+    /// back to the disk (G35).
+    fn shrink_parts(&mut self, out: &mut Outbox) {
+        let log = self.parts.identity().log;
+        let surplus = core::iter::from_fn(|| self.parts.poll_surplus());
+        let discarded: Vec<(LogId, SegmentId)> = surplus.map(|segment| (log, segment)).collect();
+        if !discarded.is_empty() {
+            out.tell(Output::Purged { discarded, through: None });
+        }
     }
 
     /// A log for which the device had no space when it was last asked.

@@ -10,6 +10,7 @@ use assize_domain::DomainRegistry;
 use assize_node::agreed::{Agreed, default_copies};
 use assize_node::archive::LogTip;
 use assize_node::retrace::Retrace;
+use assize_setup::config::FormatArgs;
 use assize_shards::limits::{ENTITY_CAPACITY_MAX, WARDEN_CAPACITY_MAX};
 use assize_tools::aside;
 use assize_wire::{ClusterId, Hash, ReplicaId, Slot};
@@ -244,7 +245,11 @@ fn next_steps(
         format!("the old cluster's archive is {}; it stays until `backup remove` deletes it", it.place())
     }));
     if let Some(shards) = command.shards {
-        lines.push(format!("assign its {shards} shards in [cores]; each holds {entity_capacity} entities and {warden_capacity} keys"));
+        let is_unlimited = *entity_capacity == FormatArgs::UNLIMITED;
+        let entities = if is_unlimited { "any number of".to_owned() } else { entity_capacity.to_string() };
+        lines.push(format!(
+            "assign its {shards} shards in [cores]; each holds {entities} entities and {warden_capacity} keys"
+        ));
     }
     if agreed.replicas > 1 {
         lines.push(format!("save its agreed.json anew: assizectl agreed --data {data} --json"));
