@@ -85,7 +85,7 @@ pub use limits::{
 pub use list_order::{ListChange, ListOrder, ParameterChange};
 pub use messages::{
     ActiveCheckpoint, Asker, CheckpointReport, ConnectionId, ConnectionRef, CoreMessage, PartFailure,
-    ReadPart, ReplayedSlot, ToControl, Widest,
+    ReadPart, ReplayedSlot, Resumption, ToControl, Widest,
 };
 pub use module_messages::{ModuleMessage, ModuleNews, ModuleOutput};
 pub use notices::{

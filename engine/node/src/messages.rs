@@ -169,8 +169,8 @@ pub enum CoreMessage {
         slot: Slot,
         /// The slot's stream time.
         time: StreamTime,
-        /// Whether what came of it before counts for nothing: else the rest comes from this peer.
-        anew: bool,
+        /// What counts of that which has come before.
+        resumes: Resumption,
     },
     /// To the control core.
     Control(ToControl),
@@ -441,4 +441,15 @@ pub struct ActiveCheckpoint {
     pub cuts: Arc<Vec<LogCut>>,
     /// The log above this slot is kept: the checkpoint's, or a lower one while a peer is away.
     pub log_from: Slot,
+}
+
+/// Where a take-over goes on (E3, E17).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resumption {
+    /// It begins, perhaps in place of another one.
+    Anew,
+    /// The sender may have cut its entities otherwise, so only the parts that are whole keep theirs.
+    AfterWholeParts,
+    /// The same sender is asked again for the record that it has not given.
+    AtRefusal,
 }

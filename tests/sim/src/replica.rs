@@ -62,6 +62,8 @@ pub struct Seen {
     pub taking_over: u64,
     /// Of these, those that were completed.
     pub taken_over: u64,
+    /// Take-overs in which peers have refused a record more than once.
+    pub copies_refused: u64,
     /// Starts from a checkpoint.
     pub from_checkpoint: u64,
     /// Starts in which the power failed while the logs were read.

@@ -96,6 +96,15 @@ impl Incoming {
         }
     }
 
+    /// The same peer is asked again, from the first record on that is not taken up (E17).
+    pub(super) fn ask_again(&mut self) {
+        self.gone = false;
+        for incoming in self.parts.iter_mut().filter(|incoming| !incoming.complete) {
+            let IncomingPart { next, skipping, has_met_keys, progress, .. } = *incoming;
+            *incoming = IncomingPart { next, skipping, has_met_keys, progress, ..IncomingPart::default() };
+        }
+    }
+
     /// A record has come.
     pub(super) fn handle_part(&mut self, from: ReplicaId, seat: usize, received: PartReceived) {
         let (incoming, index) = (&mut self.parts[seat], received.index);

@@ -20,7 +20,7 @@ use super::part::{Part, Progress, Written};
 use super::send::{Asked, Offered, OfferedPart};
 use super::{Checkpoints, Taking};
 use crate::federation::PartReceived;
-use crate::messages::{ActiveCheckpoint, ToControl};
+use crate::messages::{ActiveCheckpoint, Resumption, ToControl};
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
 use crate::storage::Storage;
@@ -116,16 +116,16 @@ impl Checkpoints {
         Some((asked, item, buffer))
     }
 
-    /// The control core says whose checkpoint is to be taken over: anew, or the rest of it of another peer.
+    /// The control core says whose checkpoint is to be taken over: anew, or the rest of it.
     pub(crate) fn take_over<T: Copy>(
         &mut self,
         from: ReplicaId,
         (slot, time): (Slot, StreamTime),
-        anew: bool,
+        resumes: Resumption,
         shards: usize,
         storage: &mut Storage<T>,
     ) {
-        if anew {
+        if resumes == Resumption::Anew {
             // The device may have space again.
             storage.outcomes.log.retry_space();
             self.begin_incoming(slot, time, from, shards, storage);
@@ -133,7 +133,11 @@ impl Checkpoints {
         }
         match &mut self.taking {
             Some(Taking { slot: of, parts, incoming: Some(incoming), .. }) if *of == slot => {
-                incoming.change_peer(from, parts);
+                if resumes == Resumption::AtRefusal {
+                    incoming.ask_again();
+                } else {
+                    incoming.change_peer(from, parts);
+                }
             }
             _ => {
                 panic!(

@@ -200,7 +200,11 @@ impl Control {
                     self.ask_for_checkpoint(at, out);
                 }
             }
-            ToControl::PartGone { from, slot } => self.coordinator.handle_part_gone(from, slot, now),
+            ToControl::PartGone { from, slot } => {
+                if self.coordinator.handle_part_gone(from, slot, now) {
+                    out.notify(Notice::CopyRefused(from));
+                }
+            }
             ToControl::ShortOfRoom { disk_full } => self.take_short_of_room(disk_full, at, out),
             ToControl::CheckpointWanted => {
                 if at.quarantine.is_none() && self.coordinator.handle_wish(at.now.monotonic_ns) {

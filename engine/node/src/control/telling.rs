@@ -12,7 +12,7 @@ use super::Control;
 use super::checkpoints::{Say, TakeOver};
 use super::effects::log_bytes;
 use super::replay::Brought;
-use crate::messages::CoreMessage;
+use crate::messages::{CoreMessage, Resumption};
 use crate::notices::{Notice, RejoinNotice};
 use crate::outbox::{Outbox, To};
 use crate::output::Output;
@@ -181,12 +181,14 @@ impl Control {
         if self.docket.leader().is_some() && self.coordinator.poll_need(at.now.monotonic_ns) {
             self.ask_for_checkpoint(at, out);
         }
-        if let Some(TakeOver { from, offer, anew }) = self.coordinator.poll_take_over() {
+        if let Some(TakeOver { from, offer, resumes }) = self.coordinator.poll_take_over() {
             any = true;
             let CheckpointOffer { slot, time, .. } = offer;
             out.tell(Output::GiveUpOutcomes);
-            out.notify(Notice::TakingOver { from, slot });
-            out.send_all(at, || CoreMessage::TakeOver { from, slot, time, anew });
+            if resumes != Resumption::AtRefusal {
+                out.notify(Notice::TakingOver { from, slot });
+            }
+            out.send_all(at, || CoreMessage::TakeOver { from, slot, time, resumes });
         }
         while let Some((slot, has, log_from)) = self.coordinator.poll_space() {
             any = true;

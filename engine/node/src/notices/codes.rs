@@ -97,6 +97,7 @@ impl Notice {
             Notice::ReadyAgain => ("ready-again", Level::Over(Condition::NotReady)),
             Notice::CheckpointNeeded { .. } => ("checkpoint-needed", Level::Warning),
             Notice::TakingOver { .. } => ("taking-over", Level::Warning),
+            Notice::CopyRefused(_) => ("copy-refused", Level::Warning),
             Notice::Rejoin(RejoinNotice::Waits(_)) => ("rejoining", Level::Warning),
             Notice::Rejoin(RejoinNotice::Ended) => ("rejoined", Level::Warning),
             Notice::LeaderStalled => ("leader-stalled", Level::Warning),

@@ -192,6 +192,8 @@ pub enum Notice {
         /// Its slot.
         slot: Slot,
     },
+    /// The control core: this peer does not give a record of the checkpoint that is taken over (E17).
+    CopyRefused(ReplicaId),
     /// The control core: another replica leads, or none that is heard; under this ballot.
     LeaderChanged {
         /// Who.

@@ -21,6 +21,10 @@ impl fmt::Display for Notice {
 fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: bool) -> String {
     let RecordLocation { log, segment, offset, .. } = location;
     let cure: &str = match has_peers {
+        true if holds == "runs" => {
+            "No peer stores that record. This replica takes a peer's checkpoint over when something needs it, and gives \
+             none to others until then. So run `assize rebuild` here while its peers are whole"
+        }
         true => {
             "Its peers are asked for a copy again and again. `assize rebuild` replaces all that it stores"
         }
@@ -179,6 +183,10 @@ fn text_of(notice: &Notice) -> String {
         Notice::TakingOver { .. } => {
             "what is missing here is gone from the logs of all peers: taking over a checkpoint of one".into()
         }
+        Notice::CopyRefused(peer) => format!(
+            "replica {peer} does not give a record of its checkpoint, and may have a bad block. The take-over asks again, \
+             and prefers another peer: start the replicas that are down"
+        ),
         Notice::LeaderChanged { leader: Some(_), .. } => "a replica leads".into(),
         Notice::LeaderChanged { leader: None, .. } => "no leader is heard".into(),
         Notice::LeaderStalled => "nothing has moved for too long here: this replica gives up leading".into(),

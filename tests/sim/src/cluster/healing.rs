@@ -1,4 +1,4 @@
-//! A cluster that is old and busy heals by itself (E1 to E15): slow disks, damage on all replicas, leaps of a clock.
+//! A cluster that is old and busy heals by itself (E1 to E17): slow disks, damage on all replicas, leaps of a clock.
 //!
 //! Each case panics when a checker finds something.
 
@@ -172,6 +172,37 @@ impl ClusterWorld {
         });
         world.finish();
         world.restart_all();
+        world
+    }
+
+    /// E17: replica 0 is rebuilt while replica 2 is down. Replica 1 has a bad block in the middle of its runs.
+    #[must_use]
+    pub fn only_a_damaged_peer_offers(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        world.pass(SECOND_NS);
+        [0, 2].into_iter().for_each(|at| world.down(at, Down::Power));
+        let sender = &mut world.cluster.replicas[1];
+        for record in sender.old_records(true) {
+            if matches!(record.header.entry, Entry::Run { number: 3.., .. }) {
+                (128..160).for_each(|byte| sender.disk.spoil(record.location, byte));
+            }
+        }
+        sender.expected.doubt = true;
+        let rebuilt = &mut world.cluster.replicas[0];
+        rebuilt.rebuild();
+        (rebuilt.expected.doubt, rebuilt.seen.taken_over) = (true, 0);
+        world.start(0);
+        world.pass(5 * SECOND_NS);
+        let rebuilt = &mut world.cluster.replicas[0];
+        hold!("healing", rebuilt.seen.copies_refused == 1, "E17: the operator is not told once");
+        let records_before = rebuilt.old_records(true).len();
+        world.pass(10 * SECOND_NS);
+        let stored = world.cluster.replicas[0].old_records(true).len() - records_before;
+        hold!("healing", stored == 0, "E17: asking again has stored {stored} records");
+        world.start(2);
+        world.run_until_acting("it is rebuilt", 400_000, |world| {
+            world.cluster.replicas[0].seen.taken_over > 0 && world.cluster.replicas[0].is_serving()
+        });
         world
     }
 

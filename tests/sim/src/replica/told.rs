@@ -72,6 +72,7 @@ impl Replica {
                 trace!("replica {} takes over the checkpoint {slot} of {from}", self.shape.replica);
                 self.seen.taking_over += 1;
             }
+            Notice::CopyRefused(_) => self.seen.copies_refused += 1,
             Notice::Throttled(halvings) => self.seen.throttled += u64::from(halvings > 0),
             Notice::ClockLeapt { .. } => self.seen.leaps += 1,
             Notice::BlockRepaired { .. } => self.seen.repaired += 1,

@@ -37,3 +37,8 @@ fn e15_slow_reads_depose_nobody() {
 fn e11_timers_fire_on_an_idle_replica_whose_stream_time_is_ahead() {
     each_seed("e11_timers", 0..5, |seed| drop(ClusterWorld::idle_ahead_of_the_clock(seed)));
 }
+
+#[test]
+fn e17_asking_a_damaged_peer_again_stores_nothing_twice() {
+    each_seed("e17_asking", 0..10, |seed| drop(ClusterWorld::only_a_damaged_peer_offers(seed)));
+}

@@ -41,6 +41,7 @@ use fit::SpaceForAll;
 use gathering::Gathering;
 use offers::Offers;
 use reports::Reports;
+use taking_over::Sender;
 
 /// What the control core starts with.
 pub struct CoordinatorStart {
@@ -127,8 +128,9 @@ enum Stage {
         from: ReplicaId,
         /// When another peer is looked for, if nothing comes of it.
         again_at: u64,
-        /// The peer was away, or does not have it any more: what is under way from it does not go on.
-        lost: bool,
+        sender: Sender,
+        /// How often a peer has not given a record of it.
+        refusals: u64,
     },
 }
 
@@ -432,10 +434,10 @@ impl Coordinator {
         self.connected.remove(&peer);
         self.offers.forget(peer);
         self.space.handle_away(peer);
-        if let Stage::Fetching { from, again_at, lost, .. } = &mut self.stage
+        if let Stage::Fetching { from, again_at, sender, .. } = &mut self.stage
             && *from == peer
         {
-            (*again_at, *lost) = (0, true);
+            (*again_at, *sender) = (0, Sender::WasAway);
         }
     }
 

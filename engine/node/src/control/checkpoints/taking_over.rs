@@ -1,7 +1,7 @@
 //! When a peer's checkpoint is taken over, from whom, and what comes of it.
 
 use crate::control::superblock::Change;
-use crate::messages::PartFailure;
+use crate::messages::{PartFailure, Resumption};
 use alloc::format;
 
 use assize_wal::Quarantine;
@@ -34,15 +34,24 @@ impl Coordinator {
         self.activate(gathering, offer.digest, Some(offer.ballot));
     }
 
-    /// A peer does not have what is taken over from it any more.
-    pub(crate) fn handle_part_gone(&mut self, peer: ReplicaId, slot: Slot, now_ns: u64) {
-        if let Stage::Fetching { gathering, from, again_at, lost, .. } = &mut self.stage
-            && (*from, gathering.slot) == (peer, slot)
-        {
-            self.offers.refused = Some(peer);
-            // It says what it has instead when that is active; not at once again and again.
-            (*again_at, *lost) = ((*again_at).min(now_ns + FETCH_AGAIN_NS / 8), true);
+    /// A peer has not given a record of what is taken over from it. True at the second refusal of that checkpoint:
+    /// the first mostly means that the peer is about to offer a newer one.
+    pub(crate) fn handle_part_gone(&mut self, peer: ReplicaId, slot: Slot, now_ns: u64) -> bool {
+        let Stage::Fetching { gathering, from, again_at, sender, refusals, .. } = &mut self.stage else {
+            return false;
+        };
+        if (*from, gathering.slot) != (peer, slot) {
+            return false;
         }
+        self.offers.refused = Some(peer);
+        // It says what it has instead when that is active; not at once again and again.
+        *again_at = (*again_at).min(now_ns + FETCH_AGAIN_NS / 8);
+        if *sender != Sender::Sends {
+            return false;
+        }
+        *sender = Sender::HasRefused;
+        *refusals += 1;
+        *refusals == 2
     }
 
     /// Whether a peer's checkpoint must be taken over, or be taken from another peer.
@@ -74,16 +83,19 @@ impl Coordinator {
         self.give_way();
         match &mut self.stage {
             // E1: the sender keeps what it sends. A copy that takes longer than two checkpoints would else never end.
-            Stage::Fetching { offer, again_at, lost: false, .. }
+            Stage::Fetching { offer, again_at, sender: Sender::Sends, .. }
                 if offer.slot == found.slot || !canary::armed(Canary::CopyReplaced) =>
             {
                 *again_at = next;
                 return;
             }
-            // Parts that are complete stay; the rest comes from whoever has the same.
-            Stage::Fetching { offer, from, again_at, lost, .. } if offer.digest == found.digest => {
-                (*from, *again_at, *lost) = (peer, next, false);
-                self.take_over = Some(TakeOver { from: peer, offer: found, anew: false });
+            // The rest comes from whoever has the same.
+            Stage::Fetching { offer, from, again_at, sender, .. } if offer.digest == found.digest => {
+                let is_same_sender = *from == peer && *sender == Sender::HasRefused;
+                let resumes =
+                    if is_same_sender { Resumption::AtRefusal } else { Resumption::AfterWholeParts };
+                (*from, *again_at, *sender) = (peer, next, Sender::Sends);
+                self.take_over = Some(TakeOver { from: peer, offer: found, resumes });
                 return;
             }
             Stage::Fetching { offer, again_at, .. } if offer.slot >= found.slot => {
@@ -93,11 +105,18 @@ impl Coordinator {
             stage => {
                 let CheckpointOffer { slot, time, manifest, ballot, .. } = found;
                 let gathering = Gathering::new(slot, time, manifest, ballot);
-                *stage = Stage::Fetching { gathering, offer: found, from: peer, again_at: next, lost: false };
+                *stage = Stage::Fetching {
+                    gathering,
+                    offer: found,
+                    from: peer,
+                    again_at: next,
+                    sender: Sender::Sends,
+                    refusals: 0,
+                };
             }
         }
         self.has_fetched = true;
-        self.take_over = Some(TakeOver { from: peer, offer: found, anew: true });
+        self.take_over = Some(TakeOver { from: peer, offer: found, resumes: Resumption::Anew });
     }
 
     /// Whether to ask the leader for a checkpoint now: this replica is to be rebuilt, and no peer has a useful one.
@@ -134,8 +153,17 @@ pub(crate) struct TakeOver {
     /// From whom.
     pub(crate) from: ReplicaId,
     pub(crate) offer: CheckpointOffer,
-    /// What came of it before counts for nothing: else only the peer is another one, and parts that are complete stay.
-    pub(crate) anew: bool,
+    pub(crate) resumes: Resumption,
+}
+
+/// How it stands with the peer from which a checkpoint is taken over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sender {
+    Sends,
+    /// It has not given a record. It still numbers its records as it did.
+    HasRefused,
+    /// It may have started again since, and cut its records otherwise.
+    WasAway,
 }
 
 /// Whether there is another peer to take a checkpoint from, or a newer one, is looked at this often, in nanoseconds.

@@ -1,6 +1,6 @@
 //! What the coordinator makes of what it is told, without any core.
 
-use crate::messages::{CheckpointReport, PartFailure, SpaceFound};
+use crate::messages::{CheckpointReport, PartFailure, Resumption, SpaceFound};
 use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
 
@@ -175,6 +175,37 @@ fn l6_what_is_taken_over_from_a_peer_goes_on_however_long_it_takes() {
     assert_eq!(begun_in_a_minute(&mut coordinator), [2]);
 }
 
+/// RefusedRecordAskedAgain.
+#[test]
+fn e17_entities_stay_only_while_the_peer_that_has_cut_them_stays() {
+    let mut coordinator = coordinator(2);
+    let later = Slot(20);
+    let told = CheckpointTold { slot: later, digest: Some(A), active: Some(offer(later)) };
+    let mut now_ns = 1;
+    let mut next = |coordinator: &mut Coordinator| {
+        for _ in 0..2 {
+            now_ns += 1_000_000_000;
+            coordinator.handle_time(SLOT, now_ns);
+        }
+        coordinator.poll_take_over().map(|begun| (begun.from.0, begun.resumes))
+    };
+    let (first, second) = (ReplicaId(1), ReplicaId(2));
+    coordinator.handle_told(first, told);
+    assert_eq!(next(&mut coordinator), Some((1, Resumption::Anew)));
+    for is_told in [false, true, false] {
+        assert_eq!(coordinator.handle_part_gone(first, later, 1), is_told);
+        assert!(!coordinator.handle_part_gone(first, later, 1), "another core has met the same refusal");
+        assert_eq!(next(&mut coordinator), Some((1, Resumption::AtRefusal)));
+    }
+    coordinator.handle_disconnected(first);
+    coordinator.handle_told(first, told);
+    coordinator.handle_part_gone(first, later, 1);
+    assert_eq!(next(&mut coordinator), Some((1, Resumption::AfterWholeParts)), "it may have started again");
+    coordinator.handle_told(second, told);
+    coordinator.handle_part_gone(first, later, 1);
+    assert_eq!(next(&mut coordinator), Some((2, Resumption::AfterWholeParts)));
+}
+
 /// TakeOverPutOff, TakeOverTriedAgain, ReplicaRebuilt: cores begin it anew each time, less often the more often it
 /// fails; and so does a replica that is to be rebuilt.
 #[test]
@@ -189,8 +220,8 @@ fn l6_what_could_not_be_taken_over_is_tried_again_whoever_waits_for_it() {
         for _ in 0..160 {
             now_ns += 250_000_000;
             coordinator.handle_time(SLOT, now_ns);
-            let Some(TakeOver { from, anew, .. }) = coordinator.poll_take_over() else { continue };
-            assert!(anew, "what came before does not count");
+            let Some(TakeOver { from, resumes, .. }) = coordinator.poll_take_over() else { continue };
+            assert_eq!(resumes, Resumption::Anew, "what came before does not count");
             begun.push((from.0, now_ns / 1_000_000_000));
             let full = PartFailure { reason: "no space".to_owned(), sent_wrong: false, no_space: true };
             let report = CheckpointReport { slot: later, core: CoreId(0), of_peer: true, part: Err(full) };
