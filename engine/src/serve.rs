@@ -69,7 +69,17 @@ pub(crate) enum Next {
     Stop,
     Start,
     /// It met a damaged record, and ends so unless it can wait for a peer (E14).
-    Damaged(Box<ConfigFile>, String, Exit),
+    Damaged(Box<Damage>),
+}
+
+/// A damaged record that a start has met.
+pub(crate) struct Damage {
+    file: ConfigFile,
+    /// What is damaged.
+    cause: String,
+    /// The same with advice, for a replica that ends.
+    complaint: String,
+    exit: Exit,
 }
 
 /// What waits beside the cores for their notices.
@@ -95,14 +105,15 @@ impl Life {
             match end? {
                 Next::Stop => return Ok(()),
                 Next::Start => {}
-                Next::Damaged(file, why, exit) => {
+                Next::Damaged(damage) => {
+                    let Damage { file, cause, complaint, exit } = *damage;
                     // A disk that spoils each new copy must not be filled for ever.
                     if std::mem::replace(&mut is_marked, true)
                         || !boot::mark_unreadable(&file, self.domains.speaks())
                     {
-                        return Err(self.complain(&why, exit));
+                        return Err(self.complain(&complaint, exit));
                     }
-                    tracing::error!(code = %"start-damaged", why, "the start needs a damaged record, so the replica rebuilds itself");
+                    tracing::error!(code = %"start-damaged", why = cause, "the start needs a damaged record, so the replica rebuilds itself");
                 }
             }
             if self.requests.try_iter().any(|request| matches!(request, Request::Stop(_))) {
@@ -177,8 +188,14 @@ impl Life {
         let edited =
             Edited::before_start(file, self.domains.speaks()).map_err(|error| self.refuse(&error))?;
         let replica = boot::start_at(file, Arc::clone(&self.domains), self.fault(), kept);
-        if let Err(error @ BootError::Recovery(RecoveryError::Rebuild { .. })) = &replica {
-            return Ok(Next::Damaged(Box::new(file.clone()), error.to_string(), error.exit()));
+        if let Err(error @ BootError::Recovery(RecoveryError::Rebuild { losses })) = &replica {
+            let losses: Vec<String> = losses.iter().map(ToString::to_string).collect();
+            return Ok(Next::Damaged(Box::new(Damage {
+                file: file.clone(),
+                cause: losses.join("; "),
+                complaint: error.to_string(),
+                exit: error.exit(),
+            })));
         }
         let mut replica = replica.map_err(|error| self.refuse(&error))?;
         log_recovered(file, &replica);
@@ -399,7 +416,12 @@ impl Life {
         match failure {
             Failure::Read(
                 ReadError::Changed(_) | ReadError::Device(DeviceError::Io { code: libc::EIO, .. }),
-            ) => Ok(Next::Damaged(Box::new(file.clone()), failure.to_string(), exit)),
+            ) => Ok(Next::Damaged(Box::new(Damage {
+                file: file.clone(),
+                cause: failure.to_string(),
+                complaint: failure.to_string(),
+                exit,
+            }))),
             _ => Err(self.complain(failure, exit)),
         }
     }

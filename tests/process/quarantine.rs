@@ -65,10 +65,14 @@ fn c5_a_follower_that_computes_wrongly_is_named_and_quarantined_and_the_others_g
     wrong.wait_until_said("reason 1", 1);
     // C5: whoever asks it is not left waiting. A core that is not told yet closes the connection when it is.
     let address = cluster.sites[WRONG].address();
-    while Raw::welcomed(&address).read_locally(item_of(1)).is_none() {
+    let refusal = loop {
+        if let Some(refusal) = Raw::welcomed(&address).read_locally(item_of(1)) {
+            break refusal;
+        }
         assert!(wrong.is_running(), "{}", wrong.said());
         assize_test_support::wait::pause();
-    }
+    };
+    assert!(refusal.contains("answers no local read: it is quarantined"), "{refusal}");
     let named = |engine: &Engine| engine.said().contains("replica 2 has computed");
     let until = Instant::now() + DEADLINE;
     while !engines.iter().any(named) {

@@ -111,15 +111,15 @@ impl Raw {
         refused.code
     }
 
-    /// Reads an item's state of this replica alone: with which code that is refused; nothing if the connection ends.
-    pub(crate) fn read_locally(&mut self, entity: EntityId) -> Option<RefusedCode> {
+    /// Reads an item's state of this replica alone: with which words that is refused; nothing if the connection ends.
+    pub(crate) fn read_locally(&mut self, entity: EntityId) -> Option<String> {
         let entities = [EntityRef::new(INVENTORY, entity)];
         let mut payload = Vec::new();
         Read { consistency: Consistency::Local, entities: &entities }.encode(&mut payload);
         self.send(&frame(FrameKind::Read, 7, &payload));
         let frame = self.read()?;
         assert_eq!((frame.kind, frame.request), (FrameKind::Refused, 7), "{frame:?}");
-        Some(Refused::parse(&frame.payload).expect("a refusal").code)
+        Some(Refused::parse(&frame.payload).expect("a refusal").text)
     }
 
     /// Submits events and reads all their answers, in the events' order.

@@ -3,6 +3,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::fmt::Display;
 
 use assize_wal::Quarantine;
 use assize_wire::manifest::ChosenList;
@@ -132,6 +133,21 @@ impl Standing {
                 self.told_serving && !self.stopping && self.quarantine.is_none() && !self.is_stale()
             }
         }
+    }
+
+    /// What a client is told whose read cannot be answered.
+    pub(crate) fn not_answering(&self, consistency: Consistency) -> Refused {
+        let refused = self.not_admitting();
+        if consistency == Consistency::Linearizable {
+            return refused;
+        }
+        let why: &dyn Display = match &self.ailment {
+            _ if self.stopping => &"it is stopping",
+            _ if self.quarantine.is_some() => &"it is quarantined, or being rebuilt",
+            Some(ailment) => ailment,
+            None => &"it has not caught up with its cluster",
+        };
+        Refused { text: alloc::format!("this replica answers no local read: {why}"), ..refused }
     }
 
     /// Whether another replica is known to lead.

@@ -2,11 +2,11 @@
 
 use super::{KEYS, MORE, OUTCOMES, PARTS, RUNS, await_logic, deliver, records, single, spoil};
 use crate::cluster::{Cluster, Running};
-use crate::ctl::backup::path;
+use crate::ctl::backup::{folder, path};
 use crate::ctl::ctl;
 use crate::faces::ask_until;
 use crate::memory::Shop;
-use crate::site::Settings;
+use crate::site::{Settings, text};
 
 const AGREED: [&str; 9] =
     ["--cluster", "c1", "--routing-seed", "5", "--body-seed", "6", "--replicas", "3", "--rejoin"];
@@ -84,6 +84,18 @@ fn e8_a_start_reads_past_one_wrong_bit_in_every_record() {
 }
 
 #[test]
+fn a_backup_that_meets_a_bad_block_names_its_checksum() {
+    let (site, mut engine) = single(Settings::small(), "");
+    Shop::open(&mut engine.client(), 10_000).age(&mut engine.client(), 70_000);
+    engine.wait_until_said("a checkpoint is active", 1);
+    engine.stop();
+    spoil(&site.data(), records(&site.data(), RUNS)[0], 0xff);
+    let backup = folder();
+    let said = text(&ctl(&["backup", "take", path(backup.path()), "--data", path(&site.data())], 4));
+    assert!(said.contains("a record whose checksum is"), "{said}");
+}
+
+#[test]
 fn e14_a_start_that_needs_a_lost_block_keeps_its_disk_until_a_peer_has_the_state() {
     let cluster = cluster("4MiB");
     let (running, mut shop) = aged(&cluster);
@@ -116,6 +128,7 @@ fn e14_replicas_without_a_checkpoint_replay_their_logs() {
     cluster.sites.iter().for_each(|site| spoil(&site.data(), records(&site.data(), OUTCOMES)[0], 0xff));
     let mut running = Running::start(&cluster);
     running.engine(0).wait_until_said("start-damaged", 1);
+    assert!(!running.engine(0).said().contains("does not start"), "{}", running.engine(0).said());
     shop.check(&mut cluster.client());
     running.settle();
 }

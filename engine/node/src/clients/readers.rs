@@ -100,7 +100,7 @@ impl Clients {
                 self.connections.hold(id, None);
                 return Intake::Waits;
             }
-            Some(Obstacle::NotServing) => at.not_admitting(),
+            Some(Obstacle::NotServing) => at.not_answering(wish.consistency),
             Some(Obstacle::Unread) => Refused {
                 code: RefusedCode::Busy,
                 retry_after_us: BUSY_RETRY_AFTER_US,

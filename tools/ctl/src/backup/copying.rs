@@ -169,6 +169,10 @@ pub(super) fn copy(
             ) if runs => {
                 lost = Some(error);
             }
+            // The copy has zeros from a damaged record on, so only the replica can tell what is wrong there.
+            Err(error @ Ended::Recovery(RecoveryError::Lost { .. } | RecoveryError::Rebuild { .. })) => {
+                return Err(Replica::of(from.clone())?.recover().err().unwrap_or(error));
+            }
             Err(error) => return Err(error),
         }
     }
