@@ -113,7 +113,11 @@ impl Life {
                     {
                         return Err(self.complain(&complaint, exit));
                     }
-                    tracing::error!(code = %"start-damaged", why = cause, "the start needs a damaged record, so the replica rebuilds itself");
+                    tracing::error!(
+                        code = %"start-damaged",
+                        why = cause,
+                        "the start needs a damaged record, so the replica rebuilds itself"
+                    );
                 }
             }
             if self.requests.try_iter().any(|request| matches!(request, Request::Stop(_))) {

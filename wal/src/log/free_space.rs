@@ -160,7 +160,7 @@ impl Log {
         self.segments.poll_discarded()
     }
 
-    /// A segment that was given up, while those outnumber the ones in use by two or more. The caller has its file deleted.
+    /// A free segment, while those outnumber the ones in use by two or more. The caller has its file deleted.
     pub fn poll_surplus(&mut self) -> Option<SegmentId> {
         self.segments.poll_surplus()
     }

@@ -249,7 +249,7 @@ impl Segments {
         self.free.pop_front_if(|free| *free < self.fence)
     }
 
-    /// As many free segments stay as are in use, and one more. So the log can write all its records anew on a full disk.
+    /// As many free segments stay as are in use, and one more. So a full disk still has room for the next checkpoint.
     pub(super) fn poll_surplus(&mut self) -> Option<SegmentId> {
         let in_use = self.prepared_end.0 - self.first.0;
         let has_surplus = self.free.len() as u64 > in_use + 1;

@@ -42,6 +42,13 @@ fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: 
     )
 }
 
+fn of_refused_copy(peer: ReplicaId) -> String {
+    format!(
+        "replica {peer} does not give a record of its checkpoint, and may have a bad block. The take-over asks again, and \
+         prefers another peer: start the replicas that are down"
+    )
+}
+
 fn of_damage(shard: ShardId, damage: &Damage) -> String {
     let cure: &str = match damage {
         Damage::Disk(_) => {
@@ -183,10 +190,7 @@ fn text_of(notice: &Notice) -> String {
         Notice::TakingOver { .. } => {
             "what is missing here is gone from the logs of all peers: taking over a checkpoint of one".into()
         }
-        Notice::CopyRefused(peer) => format!(
-            "replica {peer} does not give a record of its checkpoint, and may have a bad block. The take-over asks again, \
-             and prefers another peer: start the replicas that are down"
-        ),
+        Notice::CopyRefused(peer) => of_refused_copy(*peer),
         Notice::LeaderChanged { leader: Some(_), .. } => "a replica leads".into(),
         Notice::LeaderChanged { leader: None, .. } => "no leader is heard".into(),
         Notice::LeaderStalled => "nothing has moved for too long here: this replica gives up leading".into(),
