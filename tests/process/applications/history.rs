@@ -73,6 +73,7 @@ fn g24_history_stays_whole_past_a_kill_a_take_over_and_a_restore_to_other_shards
     assert_eq!(capacity, assize_shards::limits::ENTITY_CAPACITY_MAX, "G30: it has no limit to divide");
 }
 
+/// SurplusSegmentDeleted.
 #[test]
 fn g35_the_next_checkpoint_frees_the_room_that_a_restore_has_taken_for_parts() {
     let mut site = Site::new(Settings::small());

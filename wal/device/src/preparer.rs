@@ -30,9 +30,7 @@ use assize_wal::operation::{DeviceError, Zeros};
 use assize_wal::{BLOCK_BYTES, Block, OperationId, SegmentId};
 use zerocopy::IntoBytes;
 
-use crate::directory::{
-    Place, create_folder, device_error, direct_options, hold, log_path, sync_directory, unless_absent,
-};
+use crate::directory::{Place, create_folder, device_error, direct_options, hold, log_path, sync_directory};
 use crate::shortage::outlast;
 use crate::trace::{DeviceOptions, DiskEvent, Tracer, tell};
 
@@ -307,7 +305,7 @@ impl Work {
         tell(self.tracer.as_ref(), || DiskEvent::NameDurable { place });
         if let Some(recycled) = recycled {
             // It could not be recycled.
-            unless_absent(std::fs::remove_file(Place::Segment(id.log, recycled).path(&self.root)))?;
+            std::fs::remove_file(Place::Segment(id.log, recycled).path(&self.root))?;
             sync_directory(&folder)?;
         }
         Ok(draft.file)
@@ -315,13 +313,13 @@ impl Work {
 
     /// A segment that is no longer wanted gets the name of the next one: its blocks were written before. None if there
     /// is none, or somebody keeps its bytes by a name of its own: a backup, while it is taken. Also None if its
-    /// file is gone or has another size. Nothing in it was wanted, so that is no reason to stop.
+    /// file has another size. Nothing in it was wanted, so that is no reason to stop.
     fn recycle(&self, wanted: &Wanted) -> io::Result<Option<File>> {
         let Wanted { id, segment, bytes, .. } = *wanted;
         let Some(recycled) = wanted.recycled else { return Ok(None) };
         let (from, place) = (Place::Segment(id.log, recycled), Place::Segment(id.log, segment));
-        let found = unless_absent(outlast(|| from.path(&self.root).metadata()))?;
-        if found.is_none_or(|found| found.nlink() > 1 || found.len() != bytes) {
+        let found = outlast(|| from.path(&self.root).metadata())?;
+        if found.nlink() > 1 || found.len() != bytes {
             return Ok(None);
         }
         let file = outlast(|| direct_options().open(from.path(&self.root)))?;
@@ -394,8 +392,9 @@ mod tests {
         assert_eq!(preparer.wait().unwrap().id.log.0, 4);
     }
 
+    /// SegmentReplaced.
     #[test]
-    fn l2_a_segment_that_was_given_up_is_replaced_if_it_is_short_long_or_gone() {
+    fn l2_a_segment_that_was_given_up_is_replaced_if_it_is_too_short_or_too_long() {
         const BYTES: u64 = 1 << 20;
         let root = tempfile::tempdir_in(std::env::current_exe().unwrap().parent().unwrap()).unwrap();
         let preparer = Preparer::start(root.path(), Arc::new(|| ()), &DeviceOptions::default());
@@ -413,11 +412,8 @@ mod tests {
             preparer.wait().unwrap().result.unwrap()
         };
         let mut file = prepare(0, None);
-        for (number, length) in (1..).zip([Some(4000), Some(2 * BYTES), None]) {
-            match length {
-                Some(length) => file.set_len(length).unwrap(),
-                None => std::fs::remove_file(path(number - 1)).unwrap(),
-            }
+        for (number, length) in (1..).zip([4000, 2 * BYTES]) {
+            file.set_len(length).unwrap();
             file = prepare(number, Some(SegmentId(number - 1)));
             assert_eq!(path(number).metadata().unwrap().len(), BYTES);
             assert!(!path(number - 1).exists());

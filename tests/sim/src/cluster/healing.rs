@@ -193,8 +193,14 @@ impl ClusterWorld {
         (rebuilt.expected.doubt, rebuilt.seen.taken_over) = (true, 0);
         world.start(0);
         world.pass(5 * SECOND_NS);
+        // A merge may meet the damage first. Then that replica offers nothing any more.
+        let is_offered = world.cluster.replicas[1].quarantined.is_none();
         let rebuilt = &mut world.cluster.replicas[0];
-        hold!("healing", rebuilt.seen.copies_refused == 1, "E17: the operator is not told once");
+        hold!(
+            "healing",
+            rebuilt.seen.copies_refused == 1 || !is_offered,
+            "E17: the operator is not told once"
+        );
         let records_before = rebuilt.old_records(true).len();
         world.pass(10 * SECOND_NS);
         let stored = world.cluster.replicas[0].old_records(true).len() - records_before;

@@ -1,7 +1,7 @@
 //! The cases of `cluster/healing.rs`, each with several seeds.
 
 use assize_sim::cluster::ClusterWorld;
-use assize_sim::seeds::each_seed;
+use assize_sim::seeds::{all_seeds, each_counted_seed, each_seed};
 
 #[test]
 fn e1_e4_a_copy_ends_though_checkpoints_follow_each_other() {
@@ -40,5 +40,9 @@ fn e11_timers_fire_on_an_idle_replica_whose_stream_time_is_ahead() {
 
 #[test]
 fn e17_asking_a_damaged_peer_again_stores_nothing_twice() {
-    each_seed("e17_asking", 0..10, |seed| drop(ClusterWorld::only_a_damaged_peer_offers(seed)));
+    let mut refused = 0;
+    each_counted_seed("e17_asking", 0..10, |seed| {
+        refused += ClusterWorld::only_a_damaged_peer_offers(seed).cluster.replicas[0].seen.copies_refused;
+    });
+    assert!(refused >= 5 || !all_seeds(), "only {refused} seeds have met a refusal");
 }
