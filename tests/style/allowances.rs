@@ -16,6 +16,7 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     "engine/src/last_event.rs",
     // They call functions for AVX2 and AVX-512, once the processor has said that it has those.
     "shards/lanes/src/avx2.rs",
+    "shards/lanes/src/avx512.rs",
     "shards/lanes/src/differences.rs",
     // The handler of SIGBUS.
     "engine/src/boot/journals.rs",

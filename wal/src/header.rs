@@ -668,5 +668,7 @@ fn checksum_of(identity: &LogIdentity, record: &[u8]) -> u32 {
     crc = crc32c::crc32c_append(crc, &identity.record_key.to_le_bytes());
     crc = crc32c::crc32c_append(crc, &record[..CHECKSUM_AT]);
     crc = crc32c::crc32c_append(crc, &[0; 4]);
-    crc32c::crc32c_append(crc, &record[CHECKSUM_AT + 4..])
+    let mut digest = crc_fast::Digest::new_with_init_state(crc_fast::CrcAlgorithm::Crc32Iscsi, (!crc).into());
+    digest.update(&record[CHECKSUM_AT + 4..]);
+    digest.finalize() as u32
 }

@@ -1,7 +1,5 @@
 //! BLAKE3 in the eight lanes of AVX2: of short inputs, each of which is the root of its own tree, and of the chunks and
 //! parents of a long one.
-//!
-//! The constants and the order of the steps are those of the BLAKE3 specification, section 2.
 
 use core::arch::x86_64::{
     __m256i, _mm256_add_epi32, _mm256_extract_epi64, _mm256_or_si256, _mm256_permute2x128_si256,
@@ -12,20 +10,11 @@ use core::arch::x86_64::{
 
 use blake3::hazmat::ChainingValue;
 
+use crate::groups::{hash_in_groups, last_block};
+use crate::rounds::{BLOCK_BYTES, CHUNK_BLOCKS, CHUNK_END, CHUNK_START, IV, PARENT, ROOT, SCHEDULE, rounds};
+
 cpufeatures::new!(avx2_support, "avx2");
 cpufeatures::new!(avx512_support, "avx512f", "avx512vl");
-
-/// A macro, because the state stays in registers only if every index is a constant.
-macro_rules! rounds {
-    ($state:ident, $message:ident: $($round:literal)*) => {$(
-        rounds!(@mix $state $message $round: 0 [0 4 8 12] 2 [1 5 9 13] 4 [2 6 10 14] 6 [3 7 11 15]);
-        rounds!(@mix $state $message $round: 8 [0 5 10 15] 10 [1 6 11 12] 12 [2 7 8 13] 14 [3 4 9 14]);
-    )*};
-    (@mix $state:ident $message:ident $round:literal: $($word:literal [$($at:literal)*])*) => {$(
-        let words = [$message[SCHEDULE[$round][$word]], $message[SCHEDULE[$round][$word + 1]]];
-        [$($state[$at]),*] = mix([$($state[$at]),*], words);
-    )*};
-}
 
 /// Defines the function that takes a block into the chaining values.
 macro_rules! compress {
@@ -82,14 +71,6 @@ struct Block<'a> {
     flags: i32,
 }
 
-/// Inputs with the same number of blocks, which wait until they fill the lanes.
-#[derive(Clone, Copy, Default)]
-struct Group<'a> {
-    inputs: [&'a [u8]; LANES],
-    places: [usize; LANES],
-    count: usize,
-}
-
 impl Lanes {
     /// Those that this processor has, the quickest first.
     pub(crate) fn detect() -> impl Iterator<Item = Lanes> {
@@ -112,36 +93,11 @@ impl Lanes {
     pub(crate) fn hash_each<'a>(
         self,
         inputs: impl Iterator<Item = &'a [u8]>,
-        mut found: impl FnMut(usize, &[u8; 32]),
+        found: impl FnMut(usize, &[u8; 32]),
     ) {
-        let mut groups = [Group::default(); CHUNK_BLOCKS];
-        for (place, input) in inputs.enumerate() {
-            let Some(group) = groups.get_mut(last_block(input)) else {
-                found(place, &crate::hash(input));
-                continue;
-            };
-            group.inputs[group.count] = input;
-            group.places[group.count] = place;
-            group.count = (group.count + 1) % LANES;
-            if group.count == 0 {
-                // SAFETY: `detect` has found AVX2, or there would be no `self`.
-                let hashes = unsafe { hash_group(self, &group.inputs) };
-                for (place, hash) in group.places.iter().zip(&hashes) {
-                    found(*place, hash);
-                }
-            }
-        }
-        for (place, input) in
-            groups.iter().flat_map(|group| group.places.iter().copied().zip(&group.inputs[..group.count]))
-        {
-            found(place, blake3::hash(input).as_bytes());
-        }
+        // SAFETY: `detect` has found AVX2, or there would be no `self`.
+        hash_in_groups(inputs, |group| unsafe { hash_group(self, group) }, found);
     }
-}
-
-/// An empty input has one block, too.
-fn last_block(input: &[u8]) -> usize {
-    input.len().saturating_sub(1) / BLOCK_BYTES
 }
 
 #[target_feature(enable = "avx2")]
@@ -279,31 +235,9 @@ fn store(vector: __m256i) -> [u8; 32] {
 }
 
 pub(crate) const LANES: usize = 8;
-const BLOCK_BYTES: usize = 64;
-const CHUNK_BLOCKS: usize = 16;
 const LAST_BLOCK: usize = CHUNK_BLOCKS - 1;
 const WHOLE: [i32; LANES] = [BLOCK_BYTES as i32; LANES];
-
-const CHUNK_START: i32 = 1;
-const CHUNK_END: i32 = 2;
-const PARENT: i32 = 4;
-const ROOT: i32 = 8;
-
-const IV: [u32; 8] =
-    [0x6a09_e667, 0xbb67_ae85, 0x3c6e_f372, 0xa54f_f53a, 0x510e_527f, 0x9b05_688c, 0x1f83_d9ab, 0x5be0_cd19];
 
 /// The bytes of four words after a rotation to the right.
 const BY_16: [i64; 2] = [0x0504_0706_0100_0302, 0x0d0c_0f0e_0908_0b0a];
 const BY_8: [i64; 2] = [0x0407_0605_0003_0201, 0x0c0f_0e0d_080b_0a09];
-
-/// By round, the order in which it takes the words of the message.
-const SCHEDULE: [[usize; 16]; 7] = {
-    const PERMUTATION: [usize; 16] = [2, 6, 3, 10, 7, 0, 4, 13, 1, 11, 12, 5, 9, 14, 15, 8];
-    let mut rounds = [[0; 16]; 7];
-    let mut at = 0;
-    while at < 7 * 16 {
-        rounds[at / 16][at % 16] = if at < 16 { at } else { rounds[at / 16 - 1][PERMUTATION[at % 16]] };
-        at += 1;
-    }
-    rounds
-};

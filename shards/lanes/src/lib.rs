@@ -8,9 +8,15 @@ extern crate alloc;
 #[cfg(target_arch = "x86_64")]
 mod avx2;
 #[cfg(target_arch = "x86_64")]
+mod avx512;
+#[cfg(target_arch = "x86_64")]
 mod differences;
 #[cfg(target_arch = "x86_64")]
+mod groups;
+#[cfg(target_arch = "x86_64")]
 mod narrow;
+#[cfg(target_arch = "x86_64")]
+mod rounds;
 mod tree;
 
 pub use tree::{PartHasher, PieceHasher, hash};
@@ -42,7 +48,9 @@ pub fn pack_differences(
 /// blocks each, so this gives each lane an input of its own.
 pub fn hash_each<'a>(inputs: impl Iterator<Item = &'a [u8]>, mut found: impl FnMut(usize, &[u8; 32])) {
     #[cfg(target_arch = "x86_64")]
-    if let Some(lanes) = avx2::Lanes::detect().next() {
+    if let Some(lanes) = avx512::WideLanes::detect() {
+        return lanes.hash_each(inputs, found);
+    } else if let Some(lanes) = avx2::Lanes::detect().next() {
         return lanes.hash_each(inputs, found);
     }
     inputs.enumerate().for_each(|(place, input)| found(place, blake3::hash(input).as_bytes()));
@@ -60,7 +68,7 @@ mod tests {
     fn each_length_gives_the_hash_of_the_crate_in_full_groups_and_in_the_rest() {
         let mut bytes = [0; 2000];
         blake3::Hasher::new().finalize_xof().fill(&mut bytes);
-        for copies in [1, 7, 8, 11] {
+        for copies in [1, 7, 8, 11, 16, 19] {
             let inputs: Vec<&[u8]> = (0..1100)
                 .flat_map(|length| (0..copies).map(move |from| from..from + length))
                 .map(|at| &bytes[at])
@@ -72,11 +80,11 @@ mod tests {
             found.sort_unstable();
             assert!(found == expected, "{copies} of each length");
             #[cfg(target_arch = "x86_64")]
-            for slower in avx2::Lanes::detect().skip(1) {
+            for slower in avx2::Lanes::detect() {
                 found.clear();
                 slower.hash_each(inputs.iter().copied(), |place, hash| found.push((place, *hash)));
                 found.sort_unstable();
-                assert!(found == expected, "{copies} of each length, without AVX-512");
+                assert!(found == expected, "{copies} of each length, in eight lanes");
             }
         }
     }
