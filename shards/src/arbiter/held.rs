@@ -19,6 +19,7 @@ use super::piece::PieceAt;
 use super::reach::{HeldEvent, Reacher};
 use super::rules::Rules;
 use super::runner::{Host, Runner};
+use super::sequels::Sequels;
 use super::sheet::Step;
 use super::stock::Records;
 use super::stripe::{Script, shards_in};
@@ -38,6 +39,7 @@ pub(crate) struct HeldTurn {
     /// The steps of the parcel below this one have run or were tried.
     tried: usize,
     reacher: Reacher,
+    sequels: Sequels,
 }
 
 impl HeldTurn {
@@ -139,12 +141,14 @@ impl<'a> HeldRunner<'a> {
         {
             return Some(piece);
         }
-        self.turn.reacher.lookahead.advance(step.uses(), self.script.names, &logic, self.records.entities);
-        let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, &mut self.turn.known)
-            .storing_in(target);
+        let HeldTurn { reacher, known, sequels, .. } = &mut *self.turn;
+        reacher.lookahead.advance(step.uses(), self.script.names, &logic, sequels, self.records.entities);
+        let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, known)
+            .storing_in(target)
+            .teaching(sequels);
         let engine = self.script.versions.engine();
         let event = HeldEvent { task, names: &self.script.names[step.uses()], ground, engine, dictated };
-        self.turn.reacher.run(&event, target, &mut self.evaluator, out)
+        reacher.run(&event, target, &mut self.evaluator, out)
     }
 
     /// While the disk reads for the step `missed`, the next events run on the states of now (A4). A try costs as much

@@ -127,11 +127,16 @@ impl Entities {
     #[inline(always)]
     pub(crate) fn prefetch_name(&self, name: &Name) -> u64 {
         let hash = self.hash(name);
+        self.prefetch_hash(hash);
+        hash
+    }
+
+    #[inline(always)]
+    pub(crate) fn prefetch_hash(&self, hash: u64) {
         self.index.prefetch(hash);
         if let Some((old, _)) = &self.growth.old {
             old.prefetch(hash);
         }
-        hash
     }
 
     /// Probably the record of an entity, once its look-up was announced; else any number.

@@ -105,9 +105,19 @@ impl History {
 
     #[inline]
     pub(crate) fn prefetch(&self, name: &Name, hash: u64) {
-        if self.tags.has(name) {
-            self.filter.prefetch(Print::of(hash));
+        if self.has_kind_of(name) {
+            self.prefetch_hash(hash);
         }
+    }
+
+    #[inline(always)]
+    pub(crate) fn has_kind_of(&self, name: &Name) -> bool {
+        self.tags.has(name)
+    }
+
+    #[inline(always)]
+    pub(crate) fn prefetch_hash(&self, hash: u64) {
+        self.filter.prefetch(Print::of(hash));
     }
 
     /// False if the entity has no row in the batches and none in these runs of history.

@@ -138,8 +138,14 @@ impl Runs {
     /// Announces a call of [`Runs::may_have`].
     #[inline]
     pub(crate) fn prefetch(&self, name: &Name, hash: u64) {
-        self.now.prefetch_filters(name, hash);
+        self.prefetch_changes(name, hash);
         self.history.prefetch(name, hash);
+    }
+
+    /// The same without history.
+    #[inline]
+    pub(crate) fn prefetch_changes(&self, name: &Name, hash: u64) {
+        self.now.prefetch_filters(name, hash);
     }
 
     /// False if no run and no batch of history has a row of this entity.
