@@ -62,6 +62,11 @@ impl Offers {
         self.ready > 0
     }
 
+    /// Whether every shard has one that may be named.
+    pub(crate) fn fill_a_slot(&self) -> bool {
+        self.ready == self.by_shard.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.by_shard.iter().all(VecDeque::is_empty)
     }

@@ -125,8 +125,12 @@ pub(crate) fn width_of(reach: &dyn Reach, changed_bytes: usize) -> usize {
 
 /// No event names more entities than a wide one, so the others stand for bytes.
 pub(crate) fn changes_bytes(width: usize, state_bytes: usize) -> u64 {
-    Detail::states_bytes_max(width.min(WIDE_EVENT_ENTITIES_MAX), state_bytes)
-        .max(Detail::states_bytes_max(1, width * ENTITY_STATE_BYTES_MAX))
+    Detail::states_bytes_max(width.min(WIDE_EVENT_ENTITIES_MAX), state_bytes).max(declared_bytes(width))
+}
+
+/// What the changes of an event that reaches take at most. Its declared bytes include the head of each change.
+pub(crate) fn declared_bytes(width: usize) -> u64 {
+    Detail::states_bytes_max(1, width * ENTITY_STATE_BYTES_MAX)
 }
 
 /// The outcome stream is appended to its log in chunks of about this many bytes; fewer where segments are small, or

@@ -65,6 +65,8 @@ pub struct Asker {
 pub struct Widest {
     /// None of them names more entities.
     pub(crate) entities: usize,
+    /// None of those that reach has declared more bytes than so many usual states have (A9).
+    pub(crate) width: usize,
     /// One of them may return a page of an index.
     pub(crate) has_scan: bool,
 }

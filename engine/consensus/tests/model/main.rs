@@ -23,7 +23,7 @@ use stateright::{Checker, Model};
 
 /// Slots, ballots, crashes, damaged records, abdications; whether writes take time; whether there are heartbeats, and
 /// leases; the change of the voters, by its place in [`Change::ALL`]; whether followers count.
-const SMALL: [&str; 11] = [
+const SMALL: [&str; 12] = [
     "2,2,1,1,1,0,0,0,0,0",
     "1,2,0,0,1,0,1,0,0,0",
     "2,3,0,0,0,0,0,0,0,0",
@@ -35,6 +35,7 @@ const SMALL: [&str; 11] = [
     "2,2,0,0,0,0,0,0,0,1",
     "1,2,0,0,0,1,0,0,0,1",
     "2,1,0,0,0,0,0,0,1,1",
+    "2,1,0,0,0,1,0,0,0,1",
 ];
 const FULL: [&str; 6] = [
     "2,2,1,1,1,0,0,0,0,1",

@@ -3,10 +3,14 @@
 use std::collections::BTreeSet;
 use std::hash::Hash;
 
-use assize_consensus::{CheckpointAfter, Docket, DocketConfig, Effect, LeaseOver, LogTip, Proposal, Role};
-use assize_wire::manifest::ChosenList;
+use assize_consensus::{
+    CheckpointAfter, Docket, DocketConfig, Effect, LeaseOver, LogTip, Offer, Proposal, Role,
+};
+use assize_wire::manifest::{ChosenList, StripeRef};
 use assize_wire::peer::{Chosen, DocketMessage, Generation};
-use assize_wire::{Ballot, EngineVersion, Hash as Blake3, Members, ReplicaId, Slot, StreamTime};
+use assize_wire::{
+    Ballot, EngineVersion, Hash as Blake3, Members, ReplicaId, ShardId, Slot, StreamTime, StripeId,
+};
 
 use crate::change::Change;
 use crate::disk::{Block, Disk, Record};
@@ -206,8 +210,18 @@ impl Replica {
     }
 
     /// A leader forms a slot; its ballot is the time, so that no two leaders form the same value.
+    /// While it writes, it first offers a stripe, so that the slot is full and need not wait (P15).
     pub(crate) fn form(&mut self, list: bool, sent: &mut Vec<Sent>) -> bool {
         let time = StreamTime(self.docket.ballot().to_raw());
+        if let Some(ballot) = self.ballot().filter(|_| self.is_writing()) {
+            let id = StripeId {
+                shard: ShardId(0),
+                hash: Blake3::of(&[time.0, self.tip().0].map(u64::to_le_bytes).concat()),
+            };
+            let stripe = StripeRef { id, home_mask: 1, slices: 0, events: 1, bytes: 64 };
+            self.disk.append(Record::Stripe(id));
+            self.docket.handle_offer(Offer { ballot, stripe, in_docket_log: true });
+        }
         let formed = match list {
             true => self.docket.form(time, CheckpointAfter::NoSlot, &[self.change.list(2)]),
             false => self.docket.form(time, CheckpointAfter::NextSlot, &[]),
@@ -290,6 +304,10 @@ impl Replica {
                 Effect::Adopt(list) => self.writes.push(Write::List(list)),
                 Effect::WritePromise(ballot) => self.writes.push(Write::Promise(ballot)),
                 Effect::WriteAccept(proposal) => self.writes.push(Write::Accept(proposal)),
+                Effect::WantStripe { stripe, .. } => {
+                    self.disk.append(Record::Stripe(stripe.id));
+                    self.docket.handle_stripe_stored(stripe.id);
+                }
                 Effect::Alarm(_) => self.alarmed = true,
                 _ => {}
             }

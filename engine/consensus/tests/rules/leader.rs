@@ -98,8 +98,8 @@ fn r2_a_leader_serves_when_what_it_inherited_is_published() {
     let under = bench.docket.ballot();
     assert_eq!(bench.writing(), [(1, under, slots[0].hash), (2, under, slots[1].hash)]);
     assert!(bench.writes.iter().all(|write| !write.fresh));
-    bench.offer(0, 7);
-    assert!(!bench.form(1), "before the inherited slots are written");
+    (0..crate::bench::SHARDS).for_each(|shard| bench.offer(shard, 7));
+    assert!(!bench.form(1), "before the inherited slots are written, even a full one (P15)");
     bench.sync();
     accepted(&mut bench, 1, 2);
     assert_eq!(bench.told(), [1, 2]);

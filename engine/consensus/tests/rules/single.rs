@@ -73,6 +73,23 @@ fn p2_a_stripe_in_another_log_is_named_only_when_it_is_stored() {
     assert_eq!(named(&bench), [1]);
 }
 
+/// SlotFormed (P15): a slot with a stripe of every shard is written beside the one before it, within window and budget.
+#[test]
+fn p15_a_full_slot_does_not_wait_for_the_write_before_it() {
+    for (window, budget, formed) in [(8, 8, 4), (3, 8, 3), (8, 2, 2)] {
+        let mut bench = leading(window);
+        bench.tell(|docket| docket.handle_accept_budget(budget, true));
+        for tag in 1..=4 {
+            (0..SHARDS).for_each(|shard| bench.offer(shard, tag));
+        }
+        (1..SHARDS).for_each(|shard| bench.offer(shard, 5));
+        while bench.form(1) {}
+        assert_eq!(bench.writes.len(), formed, "window {window}, budget {budget}");
+        bench.sync();
+        assert_eq!(bench.told().len(), formed);
+    }
+}
+
 /// SlotFormed: at most one stripe a shard, in the order of sealing, though a later one is stored first; one that was
 /// lost is not named.
 #[test]

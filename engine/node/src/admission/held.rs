@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 use assize_wire::{ShardId, Slot, StripeId};
 
+use super::backlog::Backlog;
 use super::open_stripe::{Run, events_of};
 use crate::stages::StripeStages;
 
@@ -37,6 +38,7 @@ pub(crate) struct HeldStripes {
     chosen: VecDeque<HeldStripe>,
     /// Events of both.
     events: u64,
+    backlog: Backlog,
 }
 
 impl HeldStripes {
@@ -54,6 +56,9 @@ impl HeldStripes {
             let stages = StripeStages { events, ..StripeStages::default() };
             HeldStripe { id, runs: Vec::new(), stages, durable: true, slot: None }
         });
+        if own.is_some() {
+            self.backlog.note_chosen(stripe.stages.sealed, now);
+        }
         stripe.slot = Some(slot);
         stripe.stages.chosen = now;
         self.chosen.push_back(stripe);
@@ -89,15 +94,26 @@ impl HeldStripes {
     pub(crate) fn handle_evaluated(&mut self, slot: Slot, now: u64) {
         if let Some(stripe) = self.chosen.iter_mut().rev().find(|stripe| stripe.slot == Some(slot)) {
             stripe.stages.evaluated = now;
+            self.backlog.note_evaluated(stripe.stages.chosen, now);
         }
     }
 
+    /// Whether the chosen ones are work enough until later stripes can follow them (B37).
+    pub(super) fn keep_evaluator_busy(&self) -> bool {
+        self.backlog.lasts(self.chosen.iter().rev().take_while(|stripe| stripe.stages.evaluated == 0).count())
+    }
+
     /// Takes the stripe that was published at `slot`, the oldest one.
-    pub(crate) fn take_published(&mut self, slot: Slot) -> HeldStripe {
+    pub(crate) fn take_published(&mut self, slot: Slot, now: u64) -> HeldStripe {
         let first = self.chosen.pop_front();
-        let Some(stripe) = first.filter(|stripe| stripe.slot == Some(slot)) else {
+        let Some(mut stripe) = first.filter(|stripe| stripe.slot == Some(slot)) else {
             panic!("slot {slot} is published and its stripe is not the oldest held");
         };
+        if stripe.stages.evaluated == 0 {
+            // Nobody else is to compute the same: it waited for nothing.
+            stripe.stages.evaluated = now;
+            self.backlog.note_evaluated(stripe.stages.chosen, now);
+        }
         self.events -= u64::from(stripe.stages.events);
         stripe
     }

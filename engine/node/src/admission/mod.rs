@@ -10,6 +10,7 @@
 //! The contracts on an event's way cost the same for each piece of a request, however many events that has.
 
 mod apart;
+mod backlog;
 mod forwarded;
 mod group_commit;
 mod held;
@@ -204,12 +205,16 @@ impl Usher {
     }
 
     /// Seals the next stripe of a seat, if it is time: it has events, its previous stripe is published or the next one
-    /// is full, and fewer than `window` are unpublished.
+    /// is full, and fewer than `window` are unpublished. A full one waits while the evaluator is far behind (B37).
     pub(crate) fn seal(&mut self, seat: usize, at: &Standing) -> Option<Sealed> {
         if at.ballot == Ballot::NONE {
             return None;
         }
         assert_eq!(at.ballot, self.ballot_max, "P1: the counters of stripes began under another ballot");
+        // Several shards share their slots and writes anyway. Bursts of one of them would leave slots half empty.
+        if self.routing.shards == 1 && self.seats[seat].gathers_full_stripes() {
+            return None;
+        }
         self.seats[seat].seal(at.ballot, self.limits.window, at.now.monotonic_ns)
     }
 

@@ -263,6 +263,11 @@ impl Seat {
         follows && self.waiting_events >= OVERLAPPING_EVENTS
     }
 
+    /// Whether full stripes wait, so that several are sealed together (B37).
+    pub(super) fn gathers_full_stripes(&self) -> bool {
+        self.waiting.len() > 1 && self.held.keep_evaluator_busy()
+    }
+
     /// See [`super::Usher::seal`].
     pub(crate) fn seal(&mut self, ballot: Ballot, window: usize, now: u64) -> Option<Sealed> {
         // Whoever is alone waits for nothing. Under load events gather while the stripe before them is on its way:
@@ -349,6 +354,39 @@ mod tests {
             }
             assert_eq!(seal(&mut seat, events).is_some(), follows, "{events} after {before}, {is_chosen}");
         }
+    }
+
+    /// The seat once eight stripes were chosen after `choice_ns`, and so many of them have run for these times.
+    fn after_runs(choice_ns: u64, runs_ns: &[u64]) -> Seat {
+        let mut seat = Seat::new(ShardId(0));
+        for _ in 0..12 {
+            seat.waiting
+                .push_back(OpenStripe { events: 200, ..OpenStripe::new(BlockBuffer::for_record(0), 0) });
+            seat.waiting_events += 200;
+        }
+        let mut slot = Slot::ZERO;
+        while let Some(sealed) = seat.seal(Ballot::from_raw(1), 8, 0) {
+            slot = slot.next();
+            seat.held.choose(sealed.offer.stripe.id, slot, 200, choice_ns);
+        }
+        let mut now = choice_ns;
+        for (slot, run_ns) in (1..).map(Slot).zip(runs_ns) {
+            now += run_ns;
+            seat.held.handle_evaluated(slot, now);
+        }
+        seat
+    }
+
+    #[test]
+    fn b37_full_stripes_wait_only_while_the_chosen_ones_outlast_the_next_choice() {
+        let gathers = |choice_ns, runs_ns: &[u64]| after_runs(choice_ns, runs_ns).gathers_full_stripes();
+        assert!(gathers(3, &[4; 2]) && gathers(3, &[4; 5]));
+        assert!(!gathers(0, &[4; 6]), "two are left");
+        assert!(gathers(9, &[4; 2]) && !gathers(9, &[4; 3]), "a slow disk needs more of them");
+        assert!(!gathers(20, &[4, 400]), "one slow run says nothing");
+        let mut seat = after_runs(3, &[4; 2]);
+        seat.waiting.truncate(1);
+        assert!(!seat.gathers_full_stripes(), "one that is not full has its own pace");
     }
 
     /// SealedAtPace: a third one waits until the first of two is chosen.

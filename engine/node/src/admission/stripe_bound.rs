@@ -6,9 +6,11 @@ use assize_domain::DomainRegistry;
 use assize_wire::limits::ENTITY_STATE_BYTES_MAX;
 use assize_wire::submitters::RUN_BYTES_MAX;
 
-use crate::limits::{OUTCOME_BYTES_MAX, changes_bytes, changes_bytes_max};
+use crate::limits::{OUTCOME_BYTES_MAX, changes_bytes, changes_bytes_max, declared_bytes};
+use crate::messages::Widest;
 
-/// An event changes only the entities that it names, so narrow events need less room than the widest.
+/// An event changes only the entities that it names, or the bytes that it declares. So narrow events need less
+/// room than the widest.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StripeBound {
     /// So many events of the widest kind fit here, and at each replica that keeps changes.
@@ -50,14 +52,16 @@ impl StripeBound {
         }
     }
 
-    /// Of events that name at most so many entities.
-    pub(super) fn events(&self, entities: usize) -> u32 {
+    /// Of events that are no wider than this.
+    pub(super) fn events(&self, widest: Widest) -> u32 {
         // Each request asks this, and a division takes long.
         if self.least == u32::MAX {
             return u32::MAX;
         }
         let bytes = |changes: u64| OUTCOME_BYTES_MAX + RUN_BYTES_MAX as u64 + changes;
-        let changes: u64 = changes_bytes(entities, self.state_bytes).min(self.changes_bytes_max);
+        let changes: u64 = changes_bytes(widest.entities, self.state_bytes)
+            .max(declared_bytes(widest.width))
+            .min(self.changes_bytes_max);
         (u64::from(self.least) * bytes(self.changes_bytes_max) / bytes(changes))
             .try_into()
             .unwrap_or(u32::MAX)
@@ -80,6 +84,29 @@ mod tests {
 
     use super::*;
 
+    fn naming(entities: usize) -> Widest {
+        Widest { entities, ..Widest::default() }
+    }
+
+    #[test]
+    fn b24_an_event_that_reaches_counts_by_its_declared_bytes_however_wide_the_records_are() {
+        let room = OUTCOME_BYTES_MAX + changes_bytes(192, 250);
+        let bound = StripeBound {
+            own: 200,
+            least: 200,
+            of_peers: None,
+            changes_bytes_max: changes_bytes(192, 250),
+            state_bytes: 250,
+        };
+        for kib in 1..=24 {
+            let events = bound.events(Widest { width: kib * 8, ..naming(1) });
+            // Beside its changes an event has its first entity, and may begin a run of submitters.
+            let bytes = OUTCOME_BYTES_MAX + 17 + 1024 * kib as u64;
+            assert!(u64::from(events) * bytes <= 200 * (room + RUN_BYTES_MAX as u64), "{kib} KiB");
+            assert!(u64::from(events) * bytes > 180 * room, "{kib} KiB leave the room unused");
+        }
+    }
+
     #[test]
     fn b24_a_stripe_takes_more_events_the_fewer_entities_they_name() {
         let mut bound = StripeBound {
@@ -91,10 +118,12 @@ mod tests {
         };
         let bytes = |entities| OUTCOME_BYTES_MAX + Detail::states_bytes_max(entities, 128);
         assert!(
-            (0..=16).all(|entities| u64::from(bound.events(entities)) * bytes(entities) <= 1150 * bytes(16))
+            (0..=16)
+                .all(|entities| u64::from(bound.events(naming(entities))) * bytes(entities)
+                    <= 1150 * bytes(16))
         );
-        assert!(bound.events(2) > 4096 && bound.events(16) == 1150);
+        assert!(bound.events(naming(2)) > 4096 && bound.events(naming(16)) == 1150);
         [100, 500].into_iter().for_each(|events| bound.lower(events));
-        assert_eq!(bound.events(16), 100);
+        assert_eq!(bound.events(naming(16)), 100);
     }
 }

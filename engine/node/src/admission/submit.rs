@@ -281,11 +281,7 @@ impl Usher {
         }
         let scans_max = if batch.widest.has_scan { room.agreed_events(SCAN_OUTCOME_BYTES) } else { u32::MAX };
         let limits = &crate::UsherLimits {
-            stripe_events: self
-                .limits
-                .stripe_events
-                .min(self.bound.events(batch.widest.entities))
-                .min(scans_max),
+            stripe_events: self.limits.stripe_events.min(self.bound.events(batch.widest)).min(scans_max),
             ..self.limits
         };
         let confined: Option<u64> = self.seats[seat].confine(batch, placed, limits, at);

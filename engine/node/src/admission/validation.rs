@@ -199,7 +199,7 @@ impl<'a> Validator<'a> {
         let scope = version.scope(event.payload());
         let is_scan = version.is_scan(event.payload());
         let width = if is_scan { SCAN_WIDTH } else { width_of(version, scope.changed_bytes) };
-        self.widest.entities = self.widest.entities.max(width);
+        self.widest.width = self.widest.width.max(width);
         self.widest.has_scan |= is_scan;
         if self.routing.shards > 1 && scope.is_everywhere(&self.homes, self.entities.as_slice()) {
             reach.homes = u64::MAX >> (64 - self.routing.shards);
