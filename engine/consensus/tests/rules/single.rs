@@ -235,8 +235,9 @@ proptest! {
                     bench.tell(|docket| docket.handle_stripe_stored(id));
                 }
                 3 => if bench.form(clock) {
-                    prop_assert_eq!(bench.writes.len(), 1);
-                    let manifest = &bench.writes[0].ordered.manifest;
+                    let write = bench.writes.last().expect("it has formed one");
+                    let manifest = &write.ordered.manifest;
+                    prop_assert!(bench.writes.len() == 1 || manifest.stripes.len() == usize::from(SHARDS), "P15");
                     prop_assert_eq!(manifest.previous, previous);
                     prop_assert!(manifest.time >= time);
                     for stripe in &manifest.stripes {
@@ -244,7 +245,7 @@ proptest! {
                         prop_assert!(!elsewhere.contains(&stripe.id));
                         owed.push((manifest.slot, stripe.id.shard));
                     }
-                    (previous, time) = (Hash::of(&bench.writes[0].bytes), manifest.time);
+                    (previous, time) = (Hash::of(&write.bytes), manifest.time);
                 },
                 4 => bench.sync(),
                 _ => {
