@@ -74,6 +74,12 @@ impl Docket {
         self.advance();
     }
 
+    /// Whether it still waits out the leases that it may have given before its start. It promises nothing meanwhile.
+    #[must_use]
+    pub fn has_just_started(&self) -> bool {
+        self.leases.of_before
+    }
+
     /// Whether this replica may promise a ballot, its own included, to one whom the leader of `released` told to take
     /// over: that leader answers no reads by its lease any more.
     pub(crate) fn may_promise(&self, released: Ballot) -> bool {

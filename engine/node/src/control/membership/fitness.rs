@@ -92,9 +92,17 @@ impl Survey {
     pub(in crate::control) fn fitness(&self, view: &View<'_>) -> Fitness {
         let with_shards = view.at.layout.cores().filter(|core| !view.at.layout.owned_by(*core).is_empty());
         let lanes = with_shards.map(|core| self.lanes.get(&core).copied().unwrap_or_default());
+        let is_ailing = view.is_unfit || view.at.stopping;
+        // The leader needs its promise as soon as it votes. A refusal would cost an election timeout (M7).
+        let is_too_young =
+            view.docket.has_just_started() && !view.docket.members().voters.has(view.at.greeting.replica);
         Fitness {
             list: view.docket.members().number,
-            unfit: view.docket.unfit().or((view.is_unfit || view.at.stopping).then_some(Unfit::Ailing)),
+            unfit: view
+                .docket
+                .unfit()
+                .or(is_ailing.then_some(Unfit::Ailing))
+                .or(is_too_young.then_some(Unfit::Behind)),
             reaches: lanes.fold(view.meetings.raised(), |all, of_core| all & of_core),
             guards: view.docket.is_guarding(),
             published: view.published,
