@@ -24,6 +24,21 @@ use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 
 type Word = [u8; WORD_BYTES];
 
+/// False for a large payload of which a sample says that packing saves less than an eighth (L14). Changed states of
+/// unequal lengths form no table.
+pub(crate) fn is_worth_packing(payload: &[u8]) -> bool {
+    if payload.len() < SAMPLED_BYTES_MIN {
+        return true;
+    }
+    let (words, _) = payload.as_chunks::<WORD_BYTES>();
+    let sample = words[words_in_row(words)..].iter().zip(words).step_by(SAMPLE_STEP);
+    let sampled = sample.len();
+    let zeros: usize =
+        sample.map(|(word, above)| upper_zeros(u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above))).sum();
+    // Each word must save one byte, and the half byte for its length.
+    2 * zeros >= 3 * sampled
+}
+
 /// Packs the payload into an empty buffer, if its record then takes fewer blocks. Says whether it did.
 pub(crate) fn pack(payload: &[u8], buffer: &mut BlockBuffer) -> bool {
     let (words, []) = payload.as_chunks::<WORD_BYTES>() else { return false };
@@ -165,6 +180,10 @@ const WORD_BYTES: usize = 8;
 const TOGETHER: usize = 8;
 const ROW_WORDS_MAX: usize = 24;
 const SAMPLE_WORDS: usize = 128;
+/// A smaller payload gives too few samples, and takes little time to pack.
+const SAMPLED_BYTES_MIN: usize = 256 << 10;
+/// It is prime, so that the samples meet each column of a table.
+const SAMPLE_STEP: usize = 251;
 
 /// By their number, the mask of a word's lowest bytes.
 const LOW_BYTES: [u64; WORD_BYTES + 1] =
@@ -254,6 +273,18 @@ mod tests {
             assert!(packed(payload).is_none(), "{} bytes", payload.len());
         }
         assert!(packed(&table(497, &[0])).is_some());
+    }
+
+    #[test]
+    fn l14_a_large_payload_is_worth_packing_if_that_saves_an_eighth() {
+        let words = SAMPLED_BYTES_MIN / WORD_BYTES;
+        // These save 1.5 and 0.5 bytes of a word.
+        assert!(is_worth_packing(&table(words, &[8, 8, 8, 0])));
+        assert!(!is_worth_packing(&table(words, &[8, 8, 8, 4])));
+        assert!(is_worth_packing(&table(words - 1, &[8, 8, 8, 4])), "a small one is always tried");
+        // Its middle looks like noise.
+        let mixed = [table(words / 3, &[0]), table(words, &[8])].concat();
+        assert!(is_worth_packing(&mixed));
     }
 
     #[test]

@@ -36,6 +36,7 @@ pub(crate) fn serve(command: &ServeCommand, domains: DomainRegistry) -> Exit {
     // Whatever ends the process from within says why.
     logging::abort_on_panic(assize_gate::is_in_handshake);
     crate::last_event::tell_at_abort();
+    crate::huge_pages::keep_freed_buffers();
     let end = match &command.config[..] {
         [path] => alone(command, path, files.remove(0), Arc::new(domains)),
         _ if command.fault.is_some() || command.stages.is_some() || command.hold => {

@@ -31,8 +31,13 @@ pub struct PublishedStripe<'a> {
 impl<'a> PublishedStripe<'a> {
     /// Appends the whole entry.
     pub fn encode(&self, out: &mut Vec<u8>) {
+        self.encode_by_parts(|part| out.extend_from_slice(part));
+    }
+
+    /// Gives `append` the same bytes, one part after the other.
+    pub fn encode_by_parts(&self, mut append: impl FnMut(&[u8])) {
         for part in [&self.header(), self.outcomes, self.annex.touched, self.annex.submitters] {
-            out.extend_from_slice(part);
+            append(part);
         }
     }
 

@@ -103,13 +103,21 @@ impl Lanes {
 #[target_feature(enable = "avx2")]
 fn hash_group(lanes: Lanes, inputs: &[&[u8]; LANES]) -> [[u8; 32]; LANES] {
     let last = last_block(inputs[0]);
-    let mut padded = [[0; BLOCK_BYTES]; LANES];
+    // Each input ends in the middle of its window, so zeros follow it. A copy of a fixed length needs no call.
+    let mut windows = [[0; 2 * BLOCK_BYTES]; LANES];
     let mut lengths = [0; LANES];
     for lane in 0..LANES {
-        let rest = &inputs[lane][last * BLOCK_BYTES..];
-        padded[lane][..rest.len()].copy_from_slice(rest);
-        lengths[lane] = rest.len() as i32;
+        let input = inputs[lane];
+        match input.last_chunk::<BLOCK_BYTES>() {
+            Some(end) => windows[lane][..BLOCK_BYTES].copy_from_slice(end),
+            None => windows[lane][BLOCK_BYTES - input.len()..BLOCK_BYTES].copy_from_slice(input),
+        }
+        lengths[lane] = (input.len() - last * BLOCK_BYTES) as i32;
     }
+    let padded = core::array::from_fn(|lane| {
+        let block = &windows[lane][BLOCK_BYTES - lengths[lane] as usize..];
+        block.first_chunk().expect("a block of zeros follows the input")
+    });
     let mut chain = IV.map(|word| _mm256_set1_epi32(word.cast_signed()));
     // SAFETY: `detect` has found the features of this function.
     let mut compress = |block: Block<'_>| unsafe { (lanes.compress)(&mut chain, &block) };
@@ -119,12 +127,7 @@ fn hash_group(lanes: Lanes, inputs: &[&[u8]; LANES]) -> [[u8; 32]; LANES] {
         compress(Block { bytes, counters: [0; LANES], lengths: WHOLE, flags });
         flags = 0;
     }
-    compress(Block {
-        bytes: padded.each_ref(),
-        counters: [0; LANES],
-        lengths,
-        flags: flags | CHUNK_END | ROOT,
-    });
+    compress(Block { bytes: padded, counters: [0; LANES], lengths, flags: flags | CHUNK_END | ROOT });
     values_of(chain)
 }
 

@@ -2,6 +2,7 @@
 
 mod acceptor;
 mod checkpoint;
+mod chunks;
 mod common;
 mod contents;
 mod crash;

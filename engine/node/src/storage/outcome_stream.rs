@@ -74,7 +74,7 @@ struct ShardStream {
     through: Slot,
     chunk: Option<Chunk>,
     /// The memory of the last chunk, for the next one.
-    spare: Vec<u8>,
+    spare: Option<BlockBuffer>,
     /// The first slots of the chunks that were appended to the log and are not durable.
     under_way: VecDeque<Slot>,
     /// What readers have not got yet; none while nobody reads.
@@ -83,19 +83,12 @@ struct ShardStream {
 
 impl ShardStream {
     fn new(shard: ShardId, through: Slot) -> ShardStream {
-        ShardStream {
-            shard,
-            through,
-            chunk: None,
-            spare: Vec::new(),
-            under_way: VecDeque::new(),
-            fresh: None,
-        }
+        ShardStream { shard, through, chunk: None, spare: None, under_way: VecDeque::new(), fresh: None }
     }
 }
 
 struct Chunk {
-    buffer: Vec<u8>,
+    buffer: BlockBuffer,
     first: Slot,
     last: Slot,
     /// Of the last slot.
@@ -109,7 +102,7 @@ impl Chunk {
     /// When it is to be appended. A record takes whole blocks: at 100 events a second in slots of their own a chunk of
     /// 50 ms has five of them, which would take 800 bytes each.
     fn due(&self, wait_ns: u64) -> u64 {
-        let bytes = self.buffer.len();
+        let bytes = self.buffer.payload_len();
         let fills = 8 * bytes >= 7 * BlockBuffer::record_bytes(bytes);
         self.opened + if fills || self.hurried { OUTCOME_CHUNK_AGE_NS } else { wait_ns }
     }
@@ -161,7 +154,7 @@ impl<T: Copy> OutcomeStream<T> {
         stream.through = stripe.slot;
         stream.fresh.iter_mut().for_each(|fresh| fresh.push(stripe));
         let chunk = stream.chunk.get_or_insert_with(|| Chunk {
-            buffer: core::mem::take(&mut stream.spare),
+            buffer: stream.spare.take().unwrap_or_else(|| BlockBuffer::for_record(0)),
             first: stripe.slot,
             last: stripe.slot,
             time: stripe.time,
@@ -169,8 +162,8 @@ impl<T: Copy> OutcomeStream<T> {
             hurried: false,
         });
         (chunk.last, chunk.time) = (stripe.slot, stripe.time);
-        stripe.encode(&mut chunk.buffer);
-        if chunk.buffer.len() >= chunk_bytes {
+        stripe.encode_by_parts(|part| chunk.buffer.extend_from_slice(part));
+        if chunk.buffer.payload_len() >= chunk_bytes {
             let opened = chunk.opened;
             self.unflushed_since.get_or_insert(opened);
             self.close_chunk(shard);
@@ -192,7 +185,7 @@ impl<T: Copy> OutcomeStream<T> {
                 after: Slot(first.0 - 1),
                 through: *last,
                 last: *last,
-                stripes: buffer.clone(),
+                stripes: buffer.payload().to_vec(),
             },
             None => Fresh::after(shard, *through),
         };
@@ -247,7 +240,11 @@ impl<T: Copy> OutcomeStream<T> {
 
     /// Bytes in open chunks.
     pub(crate) fn open_bytes(&self) -> u64 {
-        self.shards.iter().filter_map(|stream| stream.chunk.as_ref()).map(|c| c.buffer.len() as u64).sum()
+        self.shards
+            .iter()
+            .filter_map(|stream| stream.chunk.as_ref())
+            .map(|c| c.buffer.payload_len() as u64)
+            .sum()
     }
 
     /// Appends chunks that have been open for long, or all of them, and flushes those that were full. With all of them,
@@ -457,11 +454,11 @@ impl<T: Copy> OutcomeStream<T> {
         stream.under_way.push_back(first);
         let entry = Entry::Outcomes { shard, first, last, time };
         // A gap would look like outcomes that were lost: the replica stops instead.
-        if self.full.is_none() && self.log.append_packed(entry, &buffer).is_err() {
+        if self.full.is_none() && self.log.append_chunk(entry, &mut buffer).is_err() {
             self.full = Some((shard, first));
         }
         buffer.clear();
-        self.shard(shard).spare = buffer;
+        self.shard(shard).spare = Some(buffer);
     }
 }
 
