@@ -286,14 +286,23 @@ impl News {
                 "this replica is not ready: the thread of core {core} hangs. Check the device of `data_directory` \
                  (dmesg, iostat), and whether the thread gets CPU time"
             ),
-            (.., Some(why)) => why.clone(),
-            _ if let Some(alarm) =
-                self.alarms.iter().find(|it| it.standing && it.about == Some(Passing::LeaderPort)) =>
-            {
-                alarm.text.clone()
-            }
-            _ => Problem::not_ready(false).detail.clone(),
+            (.., Some(why)) => self.with_filling_disk(why),
+            _ if let Some(text) = self.standing_alarm(Passing::LeaderPort) => text.to_owned(),
+            _ => self.with_filling_disk(&Problem::not_ready(false).detail),
         })
+    }
+
+    /// A shard that waits for space looks only slow, so the reason alone would not lead to the disk.
+    fn with_filling_disk(&self, why: &str) -> String {
+        match self.standing_alarm(Passing::Disk) {
+            Some(disk) => format!("{why}. Besides, {disk}"),
+            None => why.to_owned(),
+        }
+    }
+
+    fn standing_alarm(&self, about: Passing) -> Option<&str> {
+        let alarm = self.alarms.iter().find(|alarm| alarm.standing && alarm.about == Some(about))?;
+        Some(&alarm.text)
     }
 }
 
@@ -336,6 +345,19 @@ mod tests {
         assert_eq!(place.http(), None);
         bulletin.set_ports(1, PeerPorts { client: 7401, http: 7600 });
         assert_eq!(bulletin.read().places[&1].http(), Some(("127.0.0.2".to_owned(), 7600)));
+    }
+
+    #[test]
+    fn a_replica_that_is_not_ready_names_its_disk_while_that_fills_up() {
+        let bulletin = Bulletin::new(Vec::new());
+        let readings = Readings { hindered: true, ..Readings::default() };
+        let why = || bulletin.read().why_not_ready(&readings).unwrap();
+        bulletin.alarm("the disk fills up".to_owned(), Some(Passing::Disk));
+        assert!(why().ends_with(". Besides, the disk fills up"), "during a start: {}", why());
+        bulletin.alarm("it is behind".to_owned(), Some(Passing::NotReady));
+        assert_eq!(why(), "it is behind. Besides, the disk fills up");
+        bulletin.over(Passing::Disk);
+        assert_eq!(why(), "it is behind");
     }
 
     #[test]
