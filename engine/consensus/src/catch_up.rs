@@ -226,8 +226,12 @@ impl Docket {
                     Some(follower) => self.fetch_from(follower, fetch.from),
                     None => self.effects.push_back(Effect::WantCheckpoint { from, chosen: chosen.slot }),
                 },
-                // It does not know what this replica heard of: the next heartbeat says who does.
-                Some(_) => self.fetch = None,
+                // It lacks what this replica heard of. The next heartbeat fetches from the leader, or else two
+                // members of an idle cluster might ask each other for ever.
+                Some(_) => {
+                    self.fetch = None;
+                    self.heard.from = self.leader.unwrap_or(self.heard.from);
+                }
                 None => {}
             }
             return;

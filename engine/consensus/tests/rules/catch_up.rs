@@ -213,3 +213,19 @@ fn what_is_chosen_is_sent_to_who_lacks_it() {
     behind.heartbeat(1, crate::bench::ballot(3, 1), chosen, Slot(2));
     assert!(behind.sent_to(1).contains(&DocketMessage::Fetch { from: Slot(1) }));
 }
+
+/// FetchServed: the peer that told of a chosen slot may lack it. In an idle cluster no later slot names another one.
+#[test]
+fn a_peer_that_lacks_what_it_told_of_is_not_asked_for_ever() {
+    let slots = values(&[1]);
+    let fetch = DocketMessage::Fetch { from: Slot(1) };
+    let mut behind = Bench::of_three(start());
+    behind.heartbeat(2, ballot(2, 2), chosen(&slots[0]), Slot(1));
+    behind.heartbeat(1, ballot(3, 1), chosen(&slots[0]), Slot(1));
+    assert!(behind.sent_to(2).contains(&fetch) && !behind.sent_to(1).contains(&fetch));
+    behind
+        .hear(2, DocketMessage::Fetched { ballot: ballot(3, 1), slots: Vec::new(), chosen: NOTHING_CHOSEN });
+    behind.effects.clear();
+    behind.heartbeat(1, ballot(3, 1), chosen(&slots[0]), Slot(1));
+    assert!(behind.sent_to(1).contains(&fetch), "the leader has it");
+}
