@@ -130,6 +130,7 @@ fn stop(requests: &Sender<Request>, reason: &'static str) {
     relaunch::disable();
     // The replicas may have ended already.
     let _ = requests.send(Request::Stop(reason));
+    // This is the deadline itself. A stop that finishes in time ends the process, and this thread with it.
     thread::sleep(STOPPED_WITHIN);
     end_hung(&format_args!(
         "the stop has not finished {STOPPED_WITHIN:?} after {reason}, so the process ends now. Nothing that was answered \
