@@ -1,5 +1,6 @@
 """How an old and busy cluster heals: a new disk, flipped bits, and millions of timers."""
 
+import mmap
 import os
 import random
 import shutil
@@ -23,6 +24,16 @@ from .state import FILLING, SAME_ITEMS, fill, peak, restart
 def logs_of_state(cluster: Replicas, at: int) -> list[Path]:
     """All but that of stripes."""
     return sorted((cluster.folder / f"data-{at}").glob("log-*"))[1:]
+
+
+def flip_bit(segment: Path, place: int) -> None:
+    """It goes past the page cache. A dirty page beside the replica's direct writes would fail its next flush."""
+    number, within = divmod(place, 4096)
+    with open(os.open(segment, os.O_RDWR | os.O_DIRECT), "r+b", buffering=0) as file, mmap.mmap(-1, 4096) as block:
+        os.preadv(file.fileno(), [block], number * 4096)
+        block[within] ^= 1 << random.randrange(8)
+        os.pwrite(file.fileno(), block, number * 4096)
+        os.fsync(file)
 
 
 def new_disk(cluster: Replicas, lost: int) -> Figures:
@@ -91,10 +102,7 @@ def flips(run: Round, *, bits: int = 30, items: int = 200_000) -> Cases:
             for number in range(bits):
                 records = logs[number % len(logs)] or logs[0]
                 segment, payload = records.pop(random.randrange(len(records)))
-                with segment.open("r+b") as file:
-                    place = random.choice(payload)
-                    os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, place)[0] ^ 1 << random.randrange(8)]), place)
-                    os.fsync(file)
+                flip_bit(segment, random.choice(payload))
         flipped = time.time()
         cluster.wait_until("two passes end", lambda: all(cluster.metric(at, "scrub_finished_time_seconds") > flipped + 20 for at in range(3)))
         running.send_signal(signal.SIGINT)

@@ -1,11 +1,10 @@
 //! What the operator is told of a disk before events suffer: an outcome stream that fills, and a bad block (G19, G20).
 
-use std::fs::OpenOptions;
-use std::os::unix::fs::FileExt;
 use std::time::{Duration, Instant};
 
 use assize_client::{Client, NewEvent, Options};
 
+use crate::decay::decay;
 use crate::engine::{DEADLINE, Engine};
 use crate::faces::ask_until;
 use crate::load::adjust;
@@ -14,8 +13,7 @@ use crate::site::{Settings, Site};
 /// Damages the first record of core 0's outcome stream, in place.
 pub(crate) fn spoil_first_outcomes(site: &Site) {
     let path = site.data().join("log-00001").join(format!("segment-{:016x}", 0));
-    let file = OpenOptions::new().write(true).open(path).expect("the first segment of outcomes");
-    file.write_all_at(b"decay", 130).and_then(|()| file.sync_all()).expect("writing to it");
+    decay(&path, 130..135, |bytes| bytes.copy_from_slice(b"decay"));
 }
 
 #[test]

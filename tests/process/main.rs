@@ -29,6 +29,7 @@
 //! | `demo.rs` | do three fresh processes become a cluster, and survive the death of their leader |
 //! | `site.rs`, `engine.rs` | a data directory with its configuration; a running process |
 //! | `load.rs` | clients that keep the same keys through restarts, and remember every answer |
+//! | `decay.rs` | damage to the segments of a running replica |
 //! | `raw.rs` | the protocol by hand, without manners |
 
 mod answers;
@@ -43,6 +44,7 @@ mod cluster;
 mod crash;
 mod ctl;
 mod damage;
+mod decay;
 mod demo;
 mod disk_alarms;
 mod engine;

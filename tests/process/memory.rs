@@ -1,8 +1,6 @@
 //! State that outgrows memory (G1 to G21): replicas with the least memory that they can be given, and many times as
 //! much state.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
 use assize_client::{AnswerOwned, Client, NewEvent, Options};
@@ -14,6 +12,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Running};
 use crate::ctl::backup::{folder, path};
 use crate::ctl::{ctl, ctl_document, ctl_json};
+use crate::decay::decay;
 use crate::engine::{Engine, client_of};
 use crate::faces::{ask, ask_until, post};
 use crate::load::{WAREHOUSE, adjust, inventory, item_of, quantities_of};
@@ -220,15 +219,12 @@ fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
 }
 
 /// Two bits of every block of a log turn over.
-fn decay(site: &Site, log: &str) {
+fn decay_everywhere(site: &Site, log: &str) {
     for segment in std::fs::read_dir(site.data().join(log)).unwrap() {
-        let file = File::options().read(true).write(true).open(segment.unwrap().path()).unwrap();
-        for at in (300..file.metadata().unwrap().len()).step_by(4096) {
-            let mut byte = [0];
-            file.read_exact_at(&mut byte, at).unwrap();
-            file.write_all_at(&[byte[0] ^ 3], at).unwrap();
-        }
-        file.sync_all().unwrap();
+        let segment = segment.unwrap();
+        decay(&segment.path(), 0..segment.metadata().unwrap().len(), |bytes| {
+            bytes.iter_mut().skip(300).step_by(4096).for_each(|byte| *byte ^= 3);
+        });
     }
 }
 
@@ -241,7 +237,7 @@ fn g3_a_damaged_page_or_record_of_keys_is_never_taken_for_absent() {
         shop.age(&mut engine.client(), keys);
         let options = Options { call_timeout: Duration::from_secs(3), ..Options::default() };
         let mut client = Client::connect(&[engine.address()], options).unwrap();
-        decay(&site, log);
+        decay_everywhere(&site, log);
         // New keys for the same items, or the oldest keys again.
         let event =
             |(event, _): &(NewEvent, _)| NewEvent { key: event.key.filter(|_| items == 10), ..event.clone() };

@@ -4,8 +4,6 @@ mod backups;
 mod bad_blocks;
 pub(crate) mod limits;
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use assize_device::{Place, ReadOnlyDirectory, read_superblocks};
@@ -14,6 +12,7 @@ use assize_wal::recovery::{Peers, scan_log};
 use assize_wire::LogId;
 use serde_json::{Value, json};
 
+use crate::decay::decay;
 use crate::engine::Engine;
 use crate::faces::{Answer, ask_until, post};
 use crate::site::{Settings, Site};
@@ -38,19 +37,11 @@ pub(crate) fn records(data: &Path, log: u16) -> Vec<RecordLocation> {
         .collect()
 }
 
-/// Turns these bits of a byte of its payload over. The file keeps its time, as after decay.
+/// Turns these bits of a byte of its payload over.
 pub(crate) fn spoil(data: &Path, record: RecordLocation, bits: u8) {
-    let file = File::options()
-        .read(true)
-        .write(true)
-        .open(Place::Segment(record.log, record.segment).path(data))
-        .unwrap();
-    let (mut byte, at, time) = ([0], record.offset + 135, file.metadata().unwrap().modified().unwrap());
-    file.read_exact_at(&mut byte, at).unwrap();
-    file.write_all_at(&[byte[0] ^ bits], at)
-        .and_then(|()| file.set_modified(time))
-        .and_then(|()| file.sync_all())
-        .unwrap();
+    let segment = Place::Segment(record.log, record.segment).path(data);
+    let at = record.offset + 135;
+    decay(&segment, at..at + 1, |byte| byte[0] ^= bits);
 }
 
 fn single(settings: Settings, more: &str) -> (Site, Engine) {
