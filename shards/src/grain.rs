@@ -43,6 +43,11 @@ impl Grain {
         hash_mask: u64::MAX,
     };
 
+    /// Rows that one message gives another shard to sort, about (G37). Small pages make for many messages.
+    pub(crate) fn unsorted_rows(&self) -> usize {
+        self.page_rows.min(1024) as usize
+    }
+
     /// Runs of history from which on the large ones merge, too (G27).
     pub(crate) fn history_runs(&self) -> usize {
         32 * self.fan_in as usize

@@ -48,7 +48,9 @@ mod work;
 pub use arbiter::{Dictated, DomainCall, PanicGuard, Purpose, Variant, Witness};
 pub use assize_wire::manifest::Ordered as OrderedSlot;
 pub use budget::Budget;
-pub use checkpoint::{CheckpointStep, PartRecord, PartSize, RestoreError, ShardRestore, StateDigest};
+pub use checkpoint::{
+    CheckpointStep, PartRecord, PartSize, RestoreError, ShardRestore, StateDigest, StoredRun,
+};
 pub use clerk::{CopyFate, Finding};
 pub use counters::Counters;
 pub use effort::Effort;
@@ -58,7 +60,7 @@ pub use exchange::Exchange;
 pub use grain::Grain;
 #[doc(hidden)]
 pub use lsm::runs::{ProbedRun, probe_run};
-pub use lsm::runs::{RangeRead, Snapshot};
+pub use lsm::runs::{RangeRead, Snapshot, Sorted, Unsorted};
 pub use lsm::{MemoryPool, Scanned, StorageCounts, Store, disk};
 pub use name::Name;
 pub use parameters::PARAMETERS;
@@ -68,5 +70,5 @@ pub use rehearsal::Rehearsal;
 pub use shard::{Shard, ShardConfig};
 pub use stripe_bytes::StripeBytes;
 pub use timers::{DueEvent, TimerIndex, TimerTrouble};
-pub use warden::{KeyLifetime, KeysAt, SavedKeys, TablePiece};
+pub use warden::{KeyLifetime, KeysAt, SavedKeys, StoredTable, TablePiece};
 pub use work::Work;

@@ -24,7 +24,7 @@
 //! 4. Own stripes of shard s in slots below n are composed, so this one is, too.
 //!
 //! A shard may also wait for its disk, before it examines a slot or opens a turn (`waits.rs`). Such a wait ends
-//! whatever other shards do.
+//! whatever other shards do. One that sorts history for it answers as soon as it gets the message (G37).
 //!
 //! No step waits for room in a channel (X3): what is sent is queued at the sender.
 //!
@@ -35,6 +35,7 @@ mod home;
 mod messages;
 mod own;
 mod reads;
+mod sorters;
 mod waits;
 mod window;
 
@@ -55,6 +56,7 @@ use assize_wire::{
 
 use self::home::{Home, ShardParts};
 use self::own::{OwnStripes, ToExamine};
+use self::sorters::Sorters;
 use self::waits::{Delays, Wait};
 use self::window::Window;
 use crate::arbiter::{Dictated, PanicGuard, Rules, Scratch};
@@ -145,6 +147,7 @@ pub struct Shard {
     outbox: Outbox,
     /// The messages that [`Shard::poll_exchange`] gives out.
     for_others: VecDeque<(ShardId, Exchange)>,
+    sorters: Sorters,
 
     counters: Counters,
     delays: Delays,
@@ -187,6 +190,11 @@ impl Shard {
     /// Whether its stripes ship their events where they can. No outcome depends on that (X14).
     pub fn set_shipping(&mut self, ships: bool) {
         self.rules.ships = ships;
+    }
+
+    /// These shards run on other cores. While this one is much busier, they sort its history (G37).
+    pub fn set_sorters(&mut self, others: Vec<ShardId>) {
+        self.sorters = Sorters::among(others);
     }
 
     /// From now on it has these domains. They include all that the slots under way need (Z7).
@@ -274,6 +282,7 @@ impl Shard {
             rehearsal: None,
             outbox: Outbox::default(),
             for_others: VecDeque::new(),
+            sorters: Sorters::default(),
             counters: Counters::default(),
             delays: Delays::default(),
             effort: Effort::default(),

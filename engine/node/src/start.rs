@@ -11,7 +11,7 @@ use assize_wal::{Mark, Quarantine};
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::Chosen;
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, CoreId, LogicVersions, Members, Slot};
+use assize_wire::{Ballot, CoreId, LogicVersions, Members, ShardId, Slot};
 
 use crate::admission::Usher;
 use crate::boot::CoreStart;
@@ -146,6 +146,8 @@ impl Core {
         if listening {
             out.tell(Output::Listen);
         }
+        let of_other_cores = || (0..layout.shards()).map(ShardId).filter(|shard| layout.owner(*shard) != id);
+        shards.iter_mut().for_each(|shard| shard.set_sorters(of_other_cores().collect()));
         let standing = Standing {
             id,
             layout: Arc::clone(&layout),

@@ -12,7 +12,7 @@ use assize_domain::DomainRegistry;
 use assize_gate::crew::{self, Worker};
 use assize_metrics::Board;
 use assize_node::FederationConfig;
-use assize_node::boot::{ReadError, docket_start, restore_shard};
+use assize_node::boot::{ReadError, docket_start, restore_shard_by};
 use assize_node::{
     ControlStart, CoordinatorStart, Core, CoreConfig, CoreMessage, CoreStart, Greeting, Layout, LeaseUse,
     LogicStart, Program, UsherLimits,
@@ -25,7 +25,9 @@ use assize_wire::{CoreId, LogId, ShardId, Slot};
 use crossbeam_channel::{Receiver, Sender};
 
 use super::guard::CatchUnwind;
+use super::loaders::Threads;
 use super::logic::Logic;
+use super::pinning::{on_near_cpus, pin};
 use crate::config::{Agreed, Config, Idle};
 use crate::doing::{Cores, Doing};
 use crate::huge_pages::with_prefaults;
@@ -89,11 +91,7 @@ impl CoreThread {
         let thread =
             if assize_module::HAS_COMPILER { thread.stack_size(assize_module::STACK_BYTES) } else { thread };
         crew::spawn_as(thread, move || {
-            if let Some(cpu) = cpu
-                && !core_affinity::set_for_current(core_affinity::CoreId { id: cpu as usize })
-            {
-                tracing::warn!(code = %"not-pinned", cpu, "the thread cannot be pinned: it runs wherever the kernel puts it");
-            }
+            let pinned = cpu.and_then(pin);
             let _stack = crate::last_event::SignalStack::widen();
             let doing = plan.show_doing(&peers);
             let others = peers.len() as u32 - 1;
@@ -114,7 +112,8 @@ impl CoreThread {
             let held: Vec<_> = held.map(|domain| domain.id()).collect();
             let prefaults = plan.config.memory.prefault;
             let panic_guard = CatchUnwind { doing, board: Arc::clone(&board) };
-            let mut core = match with_prefaults(prefaults, || plan.build(panic_guard)) {
+            let build = || with_prefaults(prefaults, || plan.build(panic_guard));
+            let mut core = match on_near_cpus(pinned, build) {
                 Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };
@@ -202,7 +201,8 @@ impl CorePlan {
         let CorePlan { id, owned, config, agreed, layout, domains, greeting, federation, rehearsal, .. } =
             self;
         let Logic { in_force: logic, wanted } = self.logic;
-        let (recovered, mut directory) = (self.recovered, self.directory);
+        let recovered = self.recovered;
+        let mut loaders = Threads(self.directory);
         let identity = log_identity(&self.superblock);
         let quarantine = self.superblock.quarantine;
         let routing = agreed.routing();
@@ -216,7 +216,7 @@ impl CorePlan {
                 let config = agreed.shard_config(*shard, config.replica_id(), logic, budget);
                 let (domains, guard) = (Arc::clone(&domains), Arc::clone(&guard));
                 let checkpoint = recovered.checkpoint.as_ref();
-                restore_shard(&mut directory, identity, checkpoint, config, domains, guard)
+                restore_shard_by(&mut loaders, identity, checkpoint, config, domains, guard)
                     .map(|shard| shard.with_declared_faults(&recovered.declared).with_detail(detail))
             })
             .collect::<Result<Vec<Shard>, ReadError>>()?;

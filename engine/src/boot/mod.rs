@@ -9,6 +9,8 @@
 //! | `start.rs` | superblock, recovery, the threads |
 //! | `listen.rs` | the ports: for clients, peers and HTTP |
 //! | `core_thread.rs` | one core's thread, and its logs as recovery left them |
+//! | `loaders.rs` | the threads that read a shard's indexes |
+//! | `pinning.rs` | the CPUs of a core's thread and of those |
 //! | `peers.rs` | secret, port and identity for the other replicas |
 //! | `replay.rs` | the thread that reads recovered slots back and gives them to the Docket |
 //! | `guard.rs` | a domain's panic becomes an outcome (D4) |
@@ -21,8 +23,10 @@ mod format;
 mod guard;
 pub(crate) mod journals;
 mod listen;
+mod loaders;
 mod logic;
 mod peers;
+mod pinning;
 mod ports;
 mod rebuild;
 mod recover;

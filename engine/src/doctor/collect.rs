@@ -58,6 +58,11 @@ fn cpus() -> CpuFacts {
             siblings.push(group);
         }
     }
+    CpuFacts { allowed: allowed_cpus(), online, siblings, nodes: numa_nodes(), cgroup_cpus: cgroup_cpus() }
+}
+
+/// The CPUs of each NUMA node.
+pub(crate) fn numa_nodes() -> Vec<BTreeSet<Cpu>> {
     let mut nodes = Vec::new();
     for node in cpu_list(&read("/sys/devices/system/node/online")) {
         let group = cpu_list(&read(&format!("/sys/devices/system/node/node{node}/cpulist")));
@@ -66,7 +71,7 @@ fn cpus() -> CpuFacts {
             nodes.push(group);
         }
     }
-    CpuFacts { allowed: allowed_cpus(), online, siblings, nodes, cgroup_cpus: cgroup_cpus() }
+    nodes
 }
 
 /// The tightest CPU quota of this process's control group and those above it.

@@ -30,7 +30,7 @@ mod syscalls;
 pub(crate) use addresses::address_findings;
 pub use assize_setup::allowed_cpus;
 pub use collect::collect;
-pub(crate) use collect::open_files;
+pub(crate) use collect::{numa_nodes, open_files};
 pub use disk::filesystem;
 pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFacts, Latency, Limit};
 pub(crate) use founders::founders_finding;

@@ -1,5 +1,6 @@
 //! A shard from its part of a checkpoint.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -14,8 +15,7 @@ use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
 use crate::lsm::runs::{Run, Total};
-use crate::warden::KeysAt;
-use crate::warden::KeysError;
+use crate::warden::{KeysAt, KeysError, StoredTable};
 use crate::{PanicGuard, Shard, ShardConfig};
 
 /// A shard that is taking up a part: give it the records of entities, its runs, where its keys lie, its tables and the
@@ -28,6 +28,26 @@ pub struct ShardRestore {
     /// Records of entities that are left to the running shard.
     unread: VecDeque<Place>,
     has_runs: bool,
+}
+
+/// Work of a start that any thread may do, beside other jobs (G36).
+pub type Job<'a> = Box<dyn FnOnce() + Send + 'a>;
+
+/// The summary of a run that a start has read.
+pub struct StoredRun(Run);
+
+impl StoredRun {
+    /// `read` gives the payload of one of its `records`.
+    ///
+    /// # Errors
+    /// What `read` says; and inside, [`RestoreError`].
+    pub fn read<E>(
+        listed: ListedRun,
+        records: Vec<Place>,
+        read: impl FnMut(Place) -> Result<Vec<u8>, E>,
+    ) -> Result<Result<StoredRun, RestoreError>, E> {
+        Ok(Run::restore(listed, records, read)?.map(StoredRun).map_err(RestoreError::Damage))
+    }
 }
 
 impl ShardRestore {
@@ -111,19 +131,10 @@ impl ShardRestore {
         !self.unread.is_empty()
     }
 
-    /// Takes up the summary of the next run. `read` gives the payload of one of its `records`.
-    ///
-    /// # Errors
-    /// What `read` says; and inside, [`RestoreError`].
-    pub fn run<E>(
-        &mut self,
-        listed: ListedRun,
-        records: Vec<Place>,
-        read: impl FnMut(Place) -> Result<Vec<u8>, E>,
-    ) -> Result<Result<(), RestoreError>, E> {
+    /// Takes up the next run.
+    pub fn run(&mut self, StoredRun(run): StoredRun) {
         self.has_runs = true;
-        let run: Result<Run, Damage> = Run::restore(listed, records, read)?;
-        Ok(run.map(|run| self.shard.store.entities.runs.push(run)).map_err(RestoreError::Damage))
+        self.shard.store.entities.runs.push(run);
     }
 
     /// Where the next of the records lies that cover its keys.
@@ -137,10 +148,17 @@ impl ShardRestore {
         self.shard.warden.next_number()
     }
 
-    /// Takes up a table of cold keys, if it has use for one: it has the next key, and the keys do not fit the ring.
-    /// `read` gives each of its pieces.
-    pub fn table(&mut self, pieces: usize, read: impl FnMut(usize) -> Option<Vec<u8>>) -> bool {
-        self.shard.warden.restores_cold(self.head.keys_next) && self.shard.warden.restore_table(pieces, read)
+    /// Whether it has use for tables of cold keys, because the keys do not fit the ring.
+    #[must_use]
+    pub fn wants_tables(&self) -> bool {
+        self.shard.warden.restores_cold(self.head.keys_next)
+    }
+
+    /// Takes up such a table, if it wants tables and this one has the next key.
+    pub fn table(&mut self, table: StoredTable) {
+        if self.wants_tables() {
+            self.shard.warden.restore_table(table);
+        }
     }
 
     /// Takes up a record of the keys `first .. next`.
@@ -157,7 +175,15 @@ impl ShardRestore {
     ///
     /// # Errors
     /// [`RestoreError`] when the records are not those that the head is about.
-    pub fn finish(mut self) -> Result<Shard, RestoreError> {
+    pub fn finish(self) -> Result<Shard, RestoreError> {
+        self.finish_by(|jobs| jobs.into_iter().for_each(|job| job()))
+    }
+
+    /// The same, where `run_all` runs each of the jobs that it is given, in any order.
+    ///
+    /// # Errors
+    /// As [`ShardRestore::finish`].
+    pub fn finish_by(mut self, run_all: impl FnOnce(Vec<Job<'_>>)) -> Result<Shard, RestoreError> {
         let (entities, head) = (self.entities, &self.head);
         let (found, expected) = (
             Total { count: entities, sum: self.digest },
@@ -183,7 +209,7 @@ impl ShardRestore {
             // The rows themselves are compared with the head by each full merge and each backup (G18).
             let entities = &mut self.shard.store.entities;
             entities.restore_count(self.shard.window.entities_executed);
-            entities.runs.end_restoring();
+            run_all(entities.runs.end_restoring());
             let mut of_rows: SumDigest = expected.sum;
             of_rows.remove(found.sum);
             entities.cache.sum.join(of_rows);

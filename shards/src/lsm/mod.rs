@@ -80,6 +80,8 @@ pub struct StorageCounts {
     pub page_reads: u64,
     /// Entities that were created as history.
     pub history_rows: u64,
+    /// Those of them that another shard has sorted (G37).
+    pub sorted_elsewhere: u64,
     /// Runs.
     pub runs: u64,
     /// Spills that were begun.
@@ -306,6 +308,7 @@ impl Store {
             loads: counts.loads,
             page_reads: counts.pages_read,
             history_rows: runs.history.appended,
+            sorted_elsewhere: runs.history.sorted_elsewhere,
             runs: runs.all().len() as u64,
             spills: counts.spills,
             merges: runs.merged[0],

@@ -3,11 +3,15 @@
 //! Whoever drives a shard with less than [`crate::Budget::ALL`] calls [`Shard::tend`] while that has something to do,
 //! carries out the reads and writes, and tells of each durable record of keys.
 
+use alloc::boxed::Box;
+
 use assize_wire::stripe::Stripe;
 use assize_wire::{EngineVersion, ShardId, Slot};
 
 use super::Shard;
+use super::sorters::Load;
 use crate::arbiter::ChosenStripe;
+use crate::exchange::Exchange;
 use crate::lsm::disk::{Damage, DiskRead, Place};
 use crate::warden::{KeysAt, TablePiece};
 use crate::{Name, StorageCounts};
@@ -100,6 +104,7 @@ impl Shard {
         let may_evict: bool = self.timers.has_seen_all();
         let mut any: bool = self.store.take_in() | self.store.serve_scans(&self.logic);
         any |= self.timers.walk(&mut self.store, &self.rules);
+        any |= self.send_unsorted();
         any |= (may_evict && self.store.entities.evict(|at, name, hash| self.timers.release(at, name, hash)))
             | self.store.make_room(at_leisure);
         any |= self.begin_loads();
@@ -109,6 +114,15 @@ impl Shard {
             self.wake();
         }
         any
+    }
+
+    /// Sends rows of history to the shard that sorts them (G37). True if there were any.
+    fn send_unsorted(&mut self) -> bool {
+        let load = Load { chosen: self.window.events_chosen, hosted: self.counters.events_hosted };
+        let sorter = || self.sorters.choose(load, self.rules.routing.shards);
+        let Some((to, rows)) = self.store.entities.runs.poll_unsorted(sorter) else { return false };
+        self.send(to, Exchange::Unsorted(Box::new(rows)));
+        true
     }
 
     /// Whether it has runs or cold keys.

@@ -27,7 +27,7 @@ pub(crate) struct Window {
     examined: usize,
     turned: usize,
     /// The events of all slots since this start.
-    events_chosen: u64,
+    pub(super) events_chosen: u64,
     /// The number of entities at which this home takes no new ones.
     pub(crate) entity_capacity: u64,
     /// The number of entities after the slot `executed`.

@@ -55,6 +55,19 @@ pub struct TablePiece {
     pub payload: Vec<u8>,
 }
 
+/// A table of cold keys that a start has read.
+pub struct StoredTable(Table);
+
+impl StoredTable {
+    /// `read` gives each of its pieces. None if they are no table: then its keys are to be read.
+    pub fn read(pieces: usize, mut read: impl FnMut(usize) -> Option<Vec<u8>>) -> Option<StoredTable> {
+        let mut table = Table::default();
+        let is_whole: bool =
+            (0..pieces).all(|number| read(number).is_some_and(|piece| table.restore(&piece, pieces)));
+        is_whole.then_some(StoredTable(table))
+    }
+}
+
 impl Cold {
     pub(super) fn new(seed: u64, grain: Grain) -> Cold {
         let (tables, filter, records, oldest) = Default::default();
@@ -255,22 +268,13 @@ impl Warden {
         table.is_some_and(|table| table.piece_checks.get(piece) == Some(&pieces::check_of(payload)))
     }
 
-    /// Takes up a stored table, which has the next key of the checkpoint. `read` gives each of its pieces. False if it
-    /// is no such table: then its keys are to be read.
-    pub(crate) fn restore_table(
-        &mut self,
-        pieces: usize,
-        mut read: impl FnMut(usize) -> Option<Vec<u8>>,
-    ) -> bool {
-        let mut table = Table::default();
-        let is_whole: bool =
-            (0..pieces).all(|number| read(number).is_some_and(|piece| table.restore(&piece, pieces)));
-        if !is_whole || !(table.shape.first..table.shape.next).contains(&self.next) {
-            return false;
+    /// Takes up a stored table, if it has the next key of the checkpoint.
+    pub(crate) fn restore_table(&mut self, StoredTable(table): StoredTable) {
+        if !(table.shape.first..table.shape.next).contains(&self.next) {
+            return;
         }
         self.skip_to(table.shape.next);
         self.cold.tables.push_back(table);
-        true
     }
 
     /// Takes up the next keys of a checkpoint as cold ones.

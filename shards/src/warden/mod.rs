@@ -45,7 +45,7 @@ use assize_wire::{EventKey, ShardId, Slot, StreamTime};
 
 use checks::{Check, KeySum};
 use cold::Cold;
-pub use cold::TablePiece;
+pub use cold::{StoredTable, TablePiece};
 pub(crate) use entry::Entry;
 pub use entry::First;
 use entry::{ENTRY_WORDS, RESPONSE_WORD, TIME_WORD};

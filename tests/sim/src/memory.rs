@@ -82,12 +82,21 @@ impl Replica {
         let shards = self.cores.iter().flat_map(|core| core.shard_gauges());
         shards.fold(self.stored_before, |sum, shard| {
             let StorageCounts {
-                key_reads, page_reads, history_rows, spills, merges, full_merges, waits, ..
+                key_reads,
+                page_reads,
+                history_rows,
+                sorted_elsewhere,
+                spills,
+                merges,
+                full_merges,
+                waits,
+                ..
             } = shard.storage;
             sum.and(Stored {
                 key_reads,
                 page_reads,
                 history_rows,
+                sorted_elsewhere,
                 spills,
                 merges,
                 full_merges,
@@ -107,6 +116,8 @@ pub struct Stored {
     pub page_reads: u64,
     /// Entities that were created as history.
     pub history_rows: u64,
+    /// Those of them that another shard has sorted.
+    pub sorted_elsewhere: u64,
     /// Spills.
     pub spills: u64,
     /// Merges.
@@ -129,6 +140,7 @@ impl Stored {
             key_reads: self.key_reads + other.key_reads,
             page_reads: self.page_reads + other.page_reads,
             history_rows: self.history_rows + other.history_rows,
+            sorted_elsewhere: self.sorted_elsewhere + other.sorted_elsewhere,
             spills: self.spills + other.spills,
             merges: self.merges + other.merges,
             full_merges: self.full_merges + other.full_merges,
@@ -145,6 +157,7 @@ impl fmt::Display for Stored {
             key_reads,
             page_reads,
             history_rows,
+            sorted_elsewhere,
             spills,
             merges,
             full_merges,
@@ -155,7 +168,8 @@ impl fmt::Display for Stored {
         write!(f, "{key_reads} reads of keys, {page_reads} of entities, {waits} waits for room, ")?;
         write!(
             f,
-            "{history_rows} rows of history, {spills} spills, {merges} merges, {full_merges} of them full, "
+            "{history_rows} rows of history, {sorted_elsewhere} of them sorted by other shards, \
+             {spills} spills, {merges} merges, {full_merges} of them full, "
         )?;
         write!(f, "{merges_cut} cut by the power, {damaged} damaged reads found")
     }

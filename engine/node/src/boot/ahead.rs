@@ -14,6 +14,8 @@ use assize_wire::LogId;
 pub(super) struct ReadAhead {
     segment_bytes: u64,
     windows: BTreeMap<LogId, Window>,
+    /// What follows this record in its segment is not worth reading.
+    last: Option<RecordLocation>,
 }
 
 /// What was read of a log last.
@@ -27,7 +29,12 @@ struct Window {
 impl ReadAhead {
     /// Of logs with segments of so many bytes.
     pub(super) fn new(segment_bytes: u64) -> ReadAhead {
-        ReadAhead { segment_bytes, windows: BTreeMap::new() }
+        ReadAhead { segment_bytes, windows: BTreeMap::new(), last: None }
+    }
+
+    /// The same where this record is the last that will be asked for.
+    pub(super) fn ending_with(self, last: Option<RecordLocation>) -> ReadAhead {
+        ReadAhead { last, ..self }
     }
 
     /// The blocks of a record.
@@ -47,7 +54,9 @@ impl ReadAhead {
                 Some(window) => window.blocks,
                 None => Vec::new(),
             };
-            let whole = self.segment_bytes.saturating_sub(offset).min(WINDOW_BYTES).max(bytes);
+            let last = self.last.filter(|last| last.log == log && last.segment == segment);
+            let end = last.map_or(self.segment_bytes, |last| last.offset + u64::from(last.bytes));
+            let whole = end.saturating_sub(offset).min(WINDOW_BYTES).max(bytes);
             blocks.resize(whole as usize / BLOCK_BYTES, Block::ZERO);
             // A block that cannot be read is no concern of a record before it: then that is read by itself.
             if reader.read(log, segment, offset, &mut blocks).is_ok() {
@@ -84,6 +93,7 @@ mod tests {
     #[derive(Default)]
     struct Disk {
         reads: usize,
+        blocks_read: usize,
         /// A block that cannot be read, by its offset in each segment.
         bad: Option<u64>,
     }
@@ -113,6 +123,7 @@ mod tests {
             into: &mut [Block],
         ) -> Result<(), DeviceError> {
             self.reads += 1;
+            self.blocks_read += into.len();
             let end = offset + (into.len() * BLOCK_BYTES) as u64;
             assert!(end <= SEGMENT_BYTES, "read through {end}, behind the segment's end");
             if self.bad.is_some_and(|bad| (offset..end).contains(&bad)) {
@@ -166,6 +177,17 @@ mod tests {
             location(0, 0, block, 512),
         ] {
             assert!(is_whole(&ahead.read(&mut disk, record).expect("read"), record), "{record:?}");
+        }
+    }
+
+    #[test]
+    fn nothing_is_read_behind_the_last_record_until_somebody_asks_for_it() {
+        let records = [0, 3, 9].map(|at| location(0, 1, at * BLOCK_BYTES as u64, 2));
+        let mut disk = Disk::default();
+        let mut ahead = ReadAhead::new(SEGMENT_BYTES).ending_with(Some(records[1]));
+        for (record, blocks_read) in records.into_iter().zip([5, 5, 7]) {
+            assert!(is_whole(&ahead.read(&mut disk, record).expect("read"), record), "{record:?}");
+            assert_eq!(disk.blocks_read, blocks_read);
         }
     }
 

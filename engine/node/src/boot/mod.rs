@@ -6,9 +6,13 @@
 //! [`crate::ToControl::Replay`].
 
 mod ahead;
+mod loaders;
 mod reader;
+mod restore;
 
-pub use reader::{ReadError, SlotReader, restore_shard};
+pub use loaders::{Load, Loaders};
+pub use reader::{ReadError, SlotReader};
+pub use restore::{restore_shard, restore_shard_by};
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;

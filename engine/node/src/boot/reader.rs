@@ -7,24 +7,19 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
-use assize_domain::DomainRegistry;
-use assize_shards::disk::Place;
-use assize_shards::{KeysAt, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StripeBytes};
-use assize_wal::recovery::{RecoveredCheckpoint, RecoveredSlot};
+use assize_shards::{RestoreError, StripeBytes};
+use assize_wal::recovery::RecoveredSlot;
 use assize_wal::{
     BLOCK_BYTES, Block, BlockBuffer, DeviceError, LogIdentity, OutcomeIndex, RecordLocation, SegmentReader,
 };
 use assize_wire::accept::Accept;
-use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::Ordered;
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::{Hash, ShardId, Slot};
-use zerocopy::IntoBytes;
 
 use super::ahead::ReadAhead;
 use crate::execution::StripePayload;
 use crate::messages::ReplayedSlot;
-use crate::storage::{location_of, place_of};
 
 /// Reads recovered slots, each with its stripes and the digests under which they were published.
 pub struct SlotReader {
@@ -101,69 +96,7 @@ impl SlotReader {
     }
 }
 
-/// A shard as the checkpoint has it, or an empty one if there is none.
-///
-/// # Errors
-/// [`ReadError`]
-pub fn restore_shard(
-    reader: &mut dyn SegmentReader,
-    identity: LogIdentity,
-    checkpoint: Option<&RecoveredCheckpoint>,
-    config: ShardConfig,
-    domains: Arc<DomainRegistry>,
-    guard: Arc<dyn PanicGuard>,
-) -> Result<Shard, ReadError> {
-    let Some(checkpoint) = checkpoint else { return Ok(Shard::new(config, domains, guard)) };
-    let (shard, slot) = (config.shard, checkpoint.at.slot);
-    let failed = |error| ReadError::Restore { slot, shard, error };
-    if checkpoint.parts.is_empty() {
-        // What was evaluated is to be rebuilt (R3): until then nothing is executed, and the shard only stands there.
-        let head = PartHead::empty(slot, shard);
-        return ShardRestore::new(config, domains, guard, head, checkpoint.at.time).finish().map_err(failed);
-    }
-    let part = checkpoint.parts.iter().find(|part| part.head.shard == shard);
-    let part = part.ok_or(ReadError::NoPart { slot, shard })?;
-    let mut restore = ShardRestore::new(config, domains, guard, part.head, checkpoint.at.time);
-    let place = |location: &RecordLocation| place_of(&identity, *location);
-    for location in &part.entities {
-        if !restore.leaves(place(location)) {
-            restore.entities(record(reader, identity, *location)?.payload()).map_err(failed)?;
-        }
-    }
-    let mut ahead = ReadAhead::new(identity.segment_bytes);
-    let mut read = |location: RecordLocation| {
-        checked(identity, location, ahead.read(reader, location).map_err(ReadError::Device)?)
-    };
-    for (listed, records) in &part.runs {
-        let piece =
-            |place: Place| read(location_of(&identity, place)).map(|buffer| buffer.payload().to_vec());
-        restore.run(*listed, records.iter().map(place).collect(), piece)?.map_err(failed)?;
-    }
-    for keys in &part.keys {
-        restore.keys_at(KeysAt { first: keys.first, next: keys.next, place: place(&keys.location) });
-    }
-    // A table stands for its keys, so only those behind the last one are read (G20).
-    for table in &part.tables {
-        if (table.first..table.next).contains(&restore.next_key()) {
-            restore.table(table.pieces.len(), |piece| {
-                read(table.pieces[piece]).ok().map(|buffer| buffer.payload().to_vec())
-            });
-        }
-    }
-    let known: u64 = restore.next_key();
-    for keys in part.keys.iter().filter(|keys| keys.next > known) {
-        restore.keys(keys.first, keys.next, read(keys.location)?.payload()).map_err(failed)?;
-    }
-    let mut shard = restore.finish().map_err(failed)?;
-    shard.store.warm_up(|place| {
-        let RecordLocation { log, segment, offset, bytes } = location_of(&identity, place);
-        let mut blocks = vec![Block::ZERO; bytes as usize / BLOCK_BYTES];
-        reader.read(log, segment, offset, &mut blocks).ok().map(|()| blocks.as_bytes().to_vec())
-    });
-    Ok(shard)
-}
-
-fn record(
+pub(super) fn record(
     reader: &mut dyn SegmentReader,
     identity: LogIdentity,
     location: RecordLocation,
@@ -174,7 +107,7 @@ fn record(
 }
 
 /// The record that these blocks are, if they are.
-fn checked(
+pub(super) fn checked(
     identity: LogIdentity,
     location: RecordLocation,
     blocks: Vec<Block>,

@@ -7,23 +7,30 @@
 //! Invariants:
 //! * no entity has two rows in the batches and the runs of history together;
 //! * the filter has the fingerprint of each of those rows;
-//! * a row is in the sum of entities from when its batch has given it to the writer.
+//! * a row is in the sum of entities from when the writer has got it;
+//! * one shard at a time sorts for it, so the sections come back in order.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
+use assize_wire::ShardId;
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SumDigest;
 
 use super::history_batch::HistoryBatch;
-use super::history_filter::{HistoryFilter, PARTS, part_of, sections_of};
+use super::history_filter::{HistoryFilter, Part, part_of, sections_of};
 use super::prints::{Print, SECTIONS};
 use super::range::Snapshot;
 use super::row::{Order, Row, Tags, sum_of};
 use super::run::Run;
+use super::sorting::{Sorted, Unsorted};
 use super::writer::{Finishing, Writer};
 use crate::Name;
+use crate::checkpoint::Job;
+use crate::grain::Grain;
 use crate::lsm::disk::Disk;
 use crate::state::State;
 
@@ -35,19 +42,42 @@ pub(crate) struct History {
     tags: Tags,
     /// Rows that it has got since the start.
     pub(crate) appended: u64,
+    /// Those of them that other shards have sorted.
+    pub(crate) sorted_elsewhere: u64,
     /// Bytes at which a batch is full.
     pub(super) batch_bytes: u64,
-    /// The oldest first. The first `sealed` take no more rows, and one more may follow them.
-    batches: VecDeque<HistoryBatch>,
-    sealed: usize,
+    batches: Batches,
     /// Batches that have become runs.
     landed: u64,
     /// While a checkpoint is taken, so many of the first batches belong to it. The others wait for its end (G26).
     of_checkpoint: Option<usize>,
     /// Of the first batch.
     pub(super) writer: Option<Writer>,
+    /// Its sections below this one are with the writer, and in the sum of entities.
+    given: usize,
+    /// Those behind them that another shard sorts.
+    sorting: Option<Sorting>,
     /// What is left of the last batch that became a run. Fresh memory would cost a page fault for every few rows.
     spare: HistoryBatch,
+}
+
+/// The rows that are in no run yet.
+#[derive(Debug, Default)]
+struct Batches {
+    /// The oldest first. They take no more rows.
+    sealed: VecDeque<Arc<HistoryBatch>>,
+    open: Option<HistoryBatch>,
+}
+
+/// Another shard sorts the rest of the first batch (G37).
+#[derive(Debug)]
+struct Sorting {
+    by: ShardId,
+    /// It has got the sections below this one.
+    sent: usize,
+    /// So many parts are under way, or wait in `back`.
+    parts: usize,
+    back: VecDeque<Sorted>,
 }
 
 /// What a step of writing came to.
@@ -62,15 +92,12 @@ impl History {
     /// Adds the row of an entity that has none anywhere.
     #[inline(always)]
     pub(super) fn append(&mut self, name: &Name, hash: u64, state: State<'_>, runs: &Snapshot) {
-        if self.batches.len() == self.sealed {
-            self.open_batch();
-        }
         let print = Print::of(hash);
-        let open = &mut self.batches[self.sealed];
+        let open = self.batches.open.get_or_insert_with(|| core::mem::take(&mut self.spare));
         open.push(print, name, state);
         // While an earlier batch waits, a larger run is better than another one.
-        if open.bytes >= self.batch_bytes && self.sealed == 0 {
-            self.seal();
+        if open.bytes >= self.batch_bytes && self.batches.sealed.is_empty() {
+            self.batches.seal();
         }
         self.appended += 1;
         self.tags.add(name);
@@ -79,28 +106,24 @@ impl History {
         }
     }
 
-    #[cold]
-    fn open_batch(&mut self) {
-        self.batches.push_back(core::mem::take(&mut self.spare));
-    }
-
-    /// A start has taken up these runs.
-    pub(super) fn restore(&mut self, runs: &Snapshot) {
+    /// A start has taken up these runs. The jobs make the filter, and each of them must run.
+    pub(super) fn restore<'a>(&'a mut self, runs: &'a Snapshot) -> Vec<Job<'a>> {
+        if runs.of_history().is_empty() {
+            return Vec::new();
+        }
         for run in runs.of_history() {
             self.tags.join(run.shape.tags);
         }
-        if !runs.of_history().is_empty() {
-            (0..PARTS).for_each(|part| self.refill_filter(part, runs));
-        }
+        let batches = &self.batches;
+        let job = |(number, part): (usize, &'a mut Part)| -> Job<'a> {
+            Box::new(move || *part = filled_part(number, batches, runs))
+        };
+        self.filter.parts().iter_mut().enumerate().map(job).collect()
     }
 
     #[cold]
     fn refill_filter(&mut self, part: usize, runs: &Snapshot) {
-        let bits = |section| bits_of(section, &self.batches, runs);
-        let count = sections_of(part).map(|section| bits(section).count()).sum();
-        let all =
-            sections_of(part).flat_map(|section| bits(section).map(move |bits| Print { section, bits }));
-        self.filter.refill(part, count, all);
+        self.filter.parts()[part] = filled_part(part, &self.batches, runs);
     }
 
     #[inline]
@@ -156,8 +179,11 @@ impl History {
 
     /// The sum of the rows that are not in the sum of entities yet.
     pub(crate) fn unsummed(&self) -> SumDigest {
-        let batches = self.batches.iter();
-        sum_of(batches.flat_map(|batch| (batch.given..SECTIONS).flat_map(|section| batch.rows_of(section))))
+        let firsts = [self.given].into_iter().chain(core::iter::repeat(0));
+        let batches = self.batches.iter().zip(firsts);
+        sum_of(
+            batches.flat_map(|(batch, first)| (first..SECTIONS).flat_map(|section| batch.rows_of(section))),
+        )
     }
 
     pub(crate) fn unwritten_count(&self) -> u64 {
@@ -170,10 +196,11 @@ impl History {
 
     /// Has all ids with one of these top bytes written soon. Returns what [`History::has_landed`] is to be asked.
     pub(crate) fn write_soon(&mut self, tags: Tags) -> u64 {
-        let batches =
-            self.batches.iter().rposition(|batch| batch.tags.meets(tags)).map_or(0, |last| last + 1);
-        self.sealed = self.sealed.max(batches);
-        self.landed + batches as u64
+        if self.batches.open.as_ref().is_some_and(|open| open.tags.meets(tags)) {
+            self.batches.seal();
+        }
+        let last = self.batches.sealed.iter().rposition(|batch| batch.tags.meets(tags));
+        self.landed + last.map_or(0, |last| last as u64 + 1)
     }
 
     /// Whether so many batches have become runs since the start.
@@ -188,18 +215,13 @@ impl History {
 
     /// Whether slots must wait for the disk (G4).
     pub(crate) fn is_full(&self) -> bool {
-        self.sealed > 0 && self.unwritten_bytes() >= 2 * self.batch_bytes
-    }
-
-    /// No batch takes more rows.
-    fn seal(&mut self) {
-        self.sealed = self.batches.len();
+        !self.batches.sealed.is_empty() && self.unwritten_bytes() >= 2 * self.batch_bytes
     }
 
     /// All rows so far belong to the checkpoint that begins, and no later ones (G26).
     pub(crate) fn begin_checkpoint(&mut self) {
-        self.seal();
-        self.of_checkpoint = Some(self.sealed);
+        self.batches.seal();
+        self.of_checkpoint = Some(self.batches.sealed.len());
     }
 
     /// Whether all rows of the checkpoint are in runs.
@@ -219,17 +241,27 @@ impl History {
         disk: &mut Disk,
     ) -> Writing {
         let is_held = self.has_written_checkpoint() && !canary::armed(Canary::LaterHistoryListed);
-        let Some(batch) = self.batches.front_mut().filter(|_| self.sealed > 0 && !is_held) else {
+        let Some(batch) = self.batches.sealed.front().filter(|_| !is_held) else {
             return Writing::Waits;
         };
         let writer = self.writer.get_or_insert_with(|| begin(batch.rows));
         if !writer.has_room(disk) {
             return Writing::Waits;
         }
-        let rows = batch.give(STEP_ROWS, order);
-        if !rows.is_empty() {
-            rows.iter().for_each(|(hash, row)| writer.push(*hash, *row, disk));
-            return Writing::Moved(sum_of(rows.into_iter().map(|(_, row)| row)));
+        if self.given < SECTIONS {
+            let Some(sorting) = &mut self.sorting else {
+                let sections = batch.sections_from(self.given, STEP_ROWS);
+                self.given = sections.end;
+                let rows = batch.sorted_rows(sections, order);
+                rows.iter().for_each(|(hash, row)| writer.push(*hash, *row, disk));
+                return Writing::Moved(sum_of(rows.into_iter().map(|(_, row)| row)));
+            };
+            let Some(sorted) = sorting.back.pop_front() else { return Writing::Waits };
+            assert_eq!(sorted.sections.start, self.given, "G37: {sorted:?} come out of order");
+            self.given = sorted.sections.end;
+            sorting.parts -= 1;
+            sorted.rows().for_each(|(hash, row)| writer.push(hash, row, disk));
+            return Writing::Moved(sorted.sum);
         }
         match writer.finish(disk) {
             Finishing::Waits => Writing::Waits,
@@ -241,15 +273,43 @@ impl History {
         }
     }
 
+    /// The next sections that another shard is to sort, and that shard. `sorter` may name one for a batch whose
+    /// writing has not begun.
+    pub(super) fn poll_unsorted(
+        &mut self,
+        order: Order,
+        grain: &Grain,
+        sorter: impl FnOnce() -> Option<ShardId>,
+    ) -> Option<(ShardId, Unsorted)> {
+        let batch = self.batches.sealed.front()?;
+        if self.sorting.is_none() && self.writer.is_none() && !self.has_written_checkpoint() {
+            self.sorting = sorter().map(|by| Sorting { by, sent: 0, parts: 0, back: VecDeque::new() });
+        }
+        let sorting =
+            self.sorting.as_mut().filter(|sorting| sorting.sent < SECTIONS && sorting.parts < PARTS_MAX)?;
+        let sections = batch.sections_from(sorting.sent, grain.unsorted_rows());
+        sorting.sent = sections.end;
+        sorting.parts += 1;
+        Some((sorting.by, Unsorted { batch: Arc::clone(batch), sections, order }))
+    }
+
+    /// Such sections are back.
+    pub(crate) fn take_sorted(&mut self, sorted: Sorted) {
+        self.sorted_elsewhere += sorted.count();
+        self.sorting.as_mut().expect("G37: they were sent").back.push_back(sorted);
+    }
+
     /// The first batch has become a run.
     fn forget_first(&mut self) {
-        self.spare = self.batches.pop_front().expect("it was written").emptied();
+        let written = self.batches.sealed.pop_front().and_then(Arc::into_inner);
+        self.spare = written.map(HistoryBatch::emptied).unwrap_or_default();
         self.writer = None;
-        self.sealed -= 1;
+        self.given = 0;
+        self.sorting = None;
         self.landed += 1;
         self.of_checkpoint = self.of_checkpoint.map(|batches| batches.saturating_sub(1));
         if self.unwritten_bytes() >= self.batch_bytes {
-            self.seal();
+            self.batches.seal();
         }
     }
 
@@ -265,10 +325,15 @@ impl History {
 
     /// Panics when the batches are out of order.
     pub(super) fn check_invariants(&self) {
-        assert!((self.sealed..=self.sealed + 1).contains(&self.batches.len()), "G24: two batches are open");
+        let sealed = self.batches.sealed.len();
         assert!(self.batches.iter().all(|batch| batch.rows > 0), "G24: a batch of history is empty");
-        assert!(self.of_checkpoint <= Some(self.sealed), "G26: a batch of the checkpoint takes more rows");
-        assert!(self.writer.is_none() || self.sealed > 0, "a run of history is written of no batch");
+        assert!(self.of_checkpoint <= Some(sealed), "G26: a batch of the checkpoint takes more rows");
+        assert!(self.writer.is_none() || sealed > 0, "a run of history is written of no batch");
+        assert!(self.writer.is_some() || self.given == 0, "rows of history were given to no writer");
+        if let Some(Sorting { sent, parts, back, .. }) = &self.sorting {
+            assert!(sealed > 0 && back.len() <= *parts, "G37: more is back than was sent");
+            assert_eq!(*parts == 0, *sent == self.given, "G37: {parts} parts are under way");
+        }
     }
 
     /// A rehearsed fault: the filter forgets this hash.
@@ -278,11 +343,45 @@ impl History {
     }
 }
 
+impl Batches {
+    /// The oldest first.
+    fn iter(&self) -> impl Iterator<Item = &HistoryBatch> {
+        self.sealed.iter().map(Arc::as_ref).chain(&self.open)
+    }
+
+    /// No batch takes more rows.
+    #[cold]
+    fn seal(&mut self) {
+        if let Some(mut open) = self.open.take() {
+            open.list();
+            self.sealed.push_back(Arc::new(open));
+        }
+    }
+}
+
+/// The part of the filter with this number, made from all its fingerprints.
+fn filled_part(number: usize, batches: &Batches, runs: &Snapshot) -> Part {
+    let count = sections_of(number).map(|section| bits_of(section, batches, runs).count()).sum();
+    let mut part = Part::for_prints(number, count);
+    for section in sections_of(number) {
+        for run in runs.of_history() {
+            part.fill(section, run.prints.of_section(section).iter().copied());
+        }
+        for batch in batches.iter() {
+            part.fill(section, batch.bits_of(section));
+        }
+    }
+    part
+}
+
 /// The fingerprints of one section, of all history.
-fn bits_of(section: usize, batches: &VecDeque<HistoryBatch>, runs: &Snapshot) -> impl Iterator<Item = u32> {
+fn bits_of(section: usize, batches: &Batches, runs: &Snapshot) -> impl Iterator<Item = u32> {
     let in_runs = runs.of_history().iter().flat_map(move |run| run.prints.of_section(section)).copied();
     in_runs.chain(batches.iter().flat_map(move |batch| batch.bits_of(section)))
 }
 
 /// Rows that one step gives the writer, about (X12).
 const STEP_ROWS: usize = 1024;
+
+/// So many parts of a batch may be with the shard that sorts them, or back from it.
+const PARTS_MAX: usize = 8;

@@ -2,6 +2,7 @@
 //! section says where. No entity has two of them.
 
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use super::prints::{Print, SECTIONS};
 use super::row::{Order, Row, Tags};
@@ -21,8 +22,6 @@ pub(super) struct HistoryBatch {
     pub(super) rows: u64,
     pub(super) bytes: u64,
     pub(super) tags: Tags,
-    /// The sections below this one are with the writer, and in the sum of entities.
-    pub(super) given: usize,
 }
 
 /// The bits of a row's fingerprint, and below them its place in the chunks.
@@ -82,8 +81,9 @@ impl HistoryBatch {
         self.chunks_used += 1;
     }
 
+    /// The newest rows join the lists of their sections.
     #[inline(never)]
-    fn list(&mut self) {
+    pub(super) fn list(&mut self) {
         for (section, _) in &self.unlisted {
             self.sections[*section].spare_capacity_mut().first().into_iter().for_each(prefetch);
         }
@@ -106,16 +106,24 @@ impl HistoryBatch {
         self.entries(section).map(|entry| self.row(entry))
     }
 
-    /// The rows of the next sections with their hashes, in order: at least so many, or all that are left.
-    pub(super) fn give(&mut self, wanted: usize, order: Order) -> Vec<(u64, Row<'_>)> {
-        self.list();
+    /// The sections from this one on that have at least so many listed rows, or all that are left.
+    pub(super) fn sections_from(&self, from: usize, wanted: usize) -> Range<usize> {
+        let mut rows = 0;
+        let last = (from..SECTIONS).find(|section| {
+            rows += self.sections[*section].len();
+            rows >= wanted
+        });
+        from..last.map_or(SECTIONS, |last| last + 1)
+    }
+
+    /// The rows of these sections with their hashes, in order. All rows must be listed.
+    pub(super) fn sorted_rows(&self, sections: Range<usize>, order: Order) -> Vec<(u64, Row<'_>)> {
+        assert!(self.unlisted.is_empty(), "G24: a batch is sorted that takes more rows");
         let mut entries: Vec<Entry> = Vec::new();
-        while entries.len() < wanted
-            && let Some(section) = self.sections.get_mut(self.given)
-        {
-            section.sort_unstable();
+        for section in &self.sections[sections] {
+            let from = entries.len();
             entries.extend_from_slice(section);
-            self.given += 1;
+            entries[from..].sort_unstable();
         }
         let average_bytes = (self.bytes / self.rows) as usize;
         let mut rows: Vec<_> = entries.iter().map(|entry| (0, Row(self.bytes_from(*entry)))).collect();

@@ -16,7 +16,7 @@ use crate::prefetch::prefetch;
 pub(super) struct HistoryFilter(Vec<Part>);
 
 #[derive(Debug, Default)]
-struct Part {
+pub(super) struct Part {
     cells: Box<[Cell]>,
     /// Fingerprints that it still takes.
     room: usize,
@@ -40,14 +40,10 @@ impl HistoryFilter {
         true
     }
 
-    /// Makes a part anew from all its fingerprints.
-    pub(super) fn refill(&mut self, part: usize, count: usize, all: impl Iterator<Item = Print>) {
+    /// Each of them is to be filled before the filter is asked for one of its fingerprints.
+    pub(super) fn parts(&mut self) -> &mut [Part] {
         self.0.resize_with(PARTS, Part::default);
-        // Each part grows by another factor, from 1.5 to 2.5, so that they do not all fill at the same time.
-        let room = count / 2 + count * part / PARTS + 4 * CELL_ROWS;
-        let mut new = Part { cells: vec![Cell::default(); (count + room) / CELL_ROWS].into(), room };
-        all.for_each(|print| new.add(print));
-        self.0[part] = new;
+        &mut self.0
     }
 
     #[inline(always)]
@@ -79,6 +75,19 @@ impl HistoryFilter {
 }
 
 impl Part {
+    /// The part with this number, which is about to get so many fingerprints.
+    pub(super) fn for_prints(number: usize, count: usize) -> Part {
+        // Each part grows by another factor, from 1.5 to 2.5, so that they do not all fill at the same time.
+        let room = count / 2 + count * number / PARTS + 4 * CELL_ROWS;
+        Part { cells: vec![Cell::default(); (count + room) / CELL_ROWS].into(), room }
+    }
+
+    /// Adds some of those fingerprints, which are of one section.
+    #[inline]
+    pub(super) fn fill(&mut self, section: usize, bits: impl Iterator<Item = u32>) {
+        bits.for_each(|bits| self.add(Print { section, bits }));
+    }
+
     #[inline(always)]
     fn add(&mut self, print: Print) {
         let Cell(bits) = Cell::of(print);
@@ -112,7 +121,7 @@ pub(super) fn sections_of(part: usize) -> Range<usize> {
 }
 
 /// So few stay in the processor's cache.
-pub(super) const PARTS: usize = 256;
+const PARTS: usize = 256;
 const PART_SECTIONS: usize = SECTIONS / PARTS;
 
 /// Rows for each cell of a full part: about 13 bits each. A false match costs no read, since fingerprints follow.
@@ -128,7 +137,10 @@ mod tests {
     fn g25_a_full_part_has_all_its_fingerprints_and_one_in_a_hundred_others_at_most() {
         let print = |number: u32| Print::of(hash_of_body(&number.to_le_bytes(), 1) / PARTS as u64);
         let mut filter = HistoryFilter::default();
-        filter.refill(0, 20_000, (0..20_000).map(print));
+        filter.parts()[0] = Part::for_prints(0, 20_000);
+        for Print { section, bits } in (0..20_000).map(print) {
+            filter.parts()[0].fill(section, [bits].into_iter());
+        }
         let taken = (20_000..40_000).find(|number| !filter.add(print(*number))).unwrap();
         assert!((0..taken).all(|number| filter.may_have(print(number))));
         assert!((100_000..200_000).filter(|number| filter.may_have(print(*number))).count() < 1000);

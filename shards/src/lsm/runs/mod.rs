@@ -10,6 +10,7 @@
 //! | `batch.rs` | rows that wait to become a run |
 //! | `history.rs` | new entities that get no record, and their runs |
 //! | `history_batch.rs`, `history_filter.rs`, `prints.rs` | their rows in memory, and how one is found |
+//! | `sorting.rs` | another shard sorts those rows |
 //! | `writer.rs` | a run on its way to the disk |
 //! | `search.rs` | the newest row of one entity |
 //! | `range.rs` | the entities of a range of hashes |
@@ -29,12 +30,14 @@ mod range;
 mod row;
 mod run;
 mod search;
+mod sorting;
 mod writer;
 
 use alloc::collections::VecDeque;
 use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
 
+use assize_wire::ShardId;
 use assize_wire::checkpoint::SumDigest;
 
 pub use probe::{ProbedRun, probe_run};
@@ -43,8 +46,10 @@ pub use range::{RangeRead, Snapshot};
 pub(crate) use row::{Order, Row, Tags, sum_of};
 pub(crate) use run::Run;
 pub(crate) use search::{Search, Sought};
+pub use sorting::{Sorted, Unsorted};
 
 use crate::Name;
+use crate::checkpoint::Job;
 use crate::grain::Grain;
 use crate::lsm::disk::{Disk, Place};
 use crate::state::State;
@@ -130,9 +135,9 @@ impl Runs {
         full < self.grain.history_bytes && self.history.unwritten_bytes() >= full / 2
     }
 
-    /// A start has pushed the runs of its checkpoint.
-    pub(crate) fn end_restoring(&mut self) {
-        self.history.restore(&self.now);
+    /// A start has pushed the runs of its checkpoint. Each of the jobs must run before anything is looked up.
+    pub(crate) fn end_restoring(&mut self) -> Vec<Job<'_>> {
+        self.history.restore(&self.now)
     }
 
     /// Announces a call of [`Runs::may_have`].
@@ -180,6 +185,14 @@ impl Runs {
                 Some(SumDigest::EMPTY)
             }
         }
+    }
+
+    /// The next rows of history that another shard is to sort (G37). `sorter` chooses that shard, or none.
+    pub(crate) fn poll_unsorted(
+        &mut self,
+        sorter: impl FnOnce() -> Option<ShardId>,
+    ) -> Option<(ShardId, Unsorted)> {
+        self.history.poll_unsorted(self.now.order, &self.grain, sorter)
     }
 
     /// A batch has become this run.

@@ -1,19 +1,19 @@
 //! History beside a map: through changes, checkpoints, merges and starts.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_wire::checkpoint::ListedRun;
-use assize_wire::{LogicVersions, Slot};
+use assize_wire::{LogicVersions, ShardId, Slot};
 use proptest::prelude::*;
 
 use super::{DOMAIN, name};
 use crate::budget::Budget;
 use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
-use crate::lsm::runs::{Row, Run, Total};
+use crate::lsm::runs::{Row, Run, Total, Unsorted};
 use crate::state::State;
 use crate::{MemoryPool, Store};
 
@@ -26,6 +26,9 @@ struct Shelved {
     /// By run, each record with its payload.
     records: BTreeMap<u64, Vec<(Place, Vec<u8>)>>,
     slot: Slot,
+    /// The shard that sorts its history, and what that has not answered yet.
+    sorter: Option<ShardId>,
+    unsorted: VecDeque<Unsorted>,
 }
 
 /// What a checkpoint has.
@@ -52,7 +55,14 @@ impl Shelved {
     fn new(grain: Grain) -> Shelved {
         let mut store = Store::new(100_000, 50, 1, Budget { entities: 16, grain, ..Budget::ALL });
         store.entities.turn_to_runs();
-        Shelved { store, log: Vec::new(), records: BTreeMap::new(), slot: Slot(1) }
+        Shelved {
+            store,
+            log: Vec::new(),
+            records: BTreeMap::new(),
+            slot: Slot(1),
+            sorter: None,
+            unsorted: VecDeque::new(),
+        }
     }
 
     fn serve(&mut self) -> bool {
@@ -79,8 +89,18 @@ impl Shelved {
 
     fn tend(&mut self) {
         self.store.entities.look_again();
-        while self.store.entities.evict(|_, _, _| true) | self.store.make_room(true) | self.serve() {}
+        while self.tend_once() {}
         assert_eq!(self.store.poll_damage(), None);
+    }
+
+    /// The shard that sorts answers one message, after the store has sent all that it may.
+    fn tend_once(&mut self) -> bool {
+        let runs = &mut self.store.entities.runs;
+        self.unsorted
+            .extend(core::iter::from_fn(|| runs.poll_unsorted(|| self.sorter)).map(|(_, rows)| rows));
+        let has_sorted =
+            self.unsorted.pop_front().map(|rows| runs.history.take_sorted(rows.sort())).is_some();
+        has_sorted | self.store.entities.evict(|_, _, _| true) | self.store.make_room(true) | self.serve()
     }
 
     fn check(&self) {
@@ -147,7 +167,7 @@ impl Shelved {
                 Run::restore(*run, records.iter().map(|record| record.0).collect(), read).unwrap().unwrap(),
             );
         }
-        entities.runs.end_restoring();
+        entities.runs.end_restoring().into_iter().rev().for_each(|job| job());
         entities.restore_count(listed.total.count);
         entities.cache.sum.join(listed.total.sum);
         started
@@ -195,8 +215,10 @@ proptest! {
         history_bytes in prop_oneof![Just(1), Just(300), Just(1 << 20)],
         hash_mask in prop_oneof![Just(u64::MAX), Just(0xff << 56)],
         purged in 0usize..8,
+        sorter in proptest::option::of(Just(ShardId(1))),
     ) {
         let (mut shelved, mut model) = (Shelved::new(grain(history_bytes, hash_mask)), Model::new());
+        shelved.sorter = sorter;
         for (round, steps) in steps.chunks(50).enumerate() {
             let mut taking = None;
             for (at, (id, length, tends)) in steps.iter().enumerate() {
@@ -247,6 +269,30 @@ fn g24_g25_new_history_takes_no_record_and_no_read_and_an_old_row_takes_one_of_e
     assert!(counts.runs > 50, "G27: {} runs", counts.runs);
     assert_eq!(shelved.get(7), Some(vec![7; 9]));
     assert_eq!((shelved.store.counts().cached, shelved.store.counts().page_reads), (1, 1));
+}
+
+#[test]
+fn g37_a_run_has_the_same_bytes_whoever_sorts_it_and_its_rows_are_found_meanwhile() {
+    const ROWS: u128 = 12_000;
+    let model: Model = (0..ROWS).map(|id| (id, vec![id as u8; id as usize % 40])).collect();
+    let [alone, helped] = [None, Some(ShardId(1))].map(|sorter| {
+        let mut shelved = Shelved::new(Grain { page_rows: u32::MAX, ..grain(1 << 30, u64::MAX) });
+        shelved.sorter = sorter;
+        model.iter().for_each(|(id, state)| shelved.put(*id, Some(state)));
+        let count = shelved.begin_checkpoint();
+        let mut most_away = 0;
+        for id in (0..ROWS).step_by(500) {
+            shelved.tend_once();
+            most_away = most_away.max(shelved.unsorted.len());
+            shelved.store.check_invariants();
+            assert_eq!(shelved.get(id).as_ref(), model.get(&id));
+        }
+        assert_eq!(most_away, if sorter.is_some() { 7 } else { 0 }, "eight are sent, and one is answered");
+        assert_eq!(shelved.end_checkpoint(count).total, total_of(&model));
+        shelved
+    });
+    assert_eq!([&alone, &helped].map(|shelved| shelved.store.counts().sorted_elsewhere), [0, ROWS as u64]);
+    assert!(alone.log == helped.log && alone.log.len() > 400_000);
 }
 
 #[test]

@@ -1,0 +1,213 @@
+//! A shard from the records of its part of the checkpoint.
+
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use assize_domain::DomainRegistry;
+use assize_shards::checkpoint::Job;
+use assize_shards::disk::Place;
+use assize_shards::{
+    KeysAt, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StoredRun, StoredTable,
+};
+use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredTable};
+use assize_wal::{BLOCK_BYTES, Block, BlockBuffer, LogIdentity, RecordLocation, SegmentReader};
+use assize_wire::checkpoint::{ListedRun, PartHead};
+use zerocopy::IntoBytes;
+
+use super::ahead::ReadAhead;
+use super::loaders::{InTurn, Load, Loaders, load_each};
+use super::reader::{ReadError, checked, record};
+use crate::storage::{location_of, place_of};
+
+/// A shard as the checkpoint has it, or an empty one if there is none.
+///
+/// # Errors
+/// [`ReadError`]
+pub fn restore_shard(
+    reader: &mut dyn SegmentReader,
+    identity: LogIdentity,
+    checkpoint: Option<&RecoveredCheckpoint>,
+    config: ShardConfig,
+    domains: Arc<DomainRegistry>,
+    guard: Arc<dyn PanicGuard>,
+) -> Result<Shard, ReadError> {
+    restore_shard_by(&mut InTurn(reader), identity, checkpoint, config, domains, guard)
+}
+
+/// The same, where these loaders read its indexes (G36).
+///
+/// # Errors
+/// [`ReadError`]
+pub fn restore_shard_by(
+    loaders: &mut dyn Loaders,
+    identity: LogIdentity,
+    checkpoint: Option<&RecoveredCheckpoint>,
+    config: ShardConfig,
+    domains: Arc<DomainRegistry>,
+    guard: Arc<dyn PanicGuard>,
+) -> Result<Shard, ReadError> {
+    let Some(checkpoint) = checkpoint else { return Ok(Shard::new(config, domains, guard)) };
+    let shard = config.shard;
+    let slot = checkpoint.at.slot;
+    if checkpoint.parts.is_empty() {
+        // What was evaluated is to be rebuilt (R3): until then nothing is executed, and the shard only stands there.
+        let head = PartHead::empty(slot, shard);
+        let restore = ShardRestore::new(config, domains, guard, head, checkpoint.at.time);
+        return restore.finish().map_err(|error| refused(&head, error));
+    }
+    let part = checkpoint.parts.iter().find(|part| part.head.shard == shard);
+    let part = part.ok_or(ReadError::NoPart { slot, shard })?;
+    let restore = ShardRestore::new(config, domains, guard, part.head, checkpoint.at.time);
+    let mut restoring = Restoring { loaders, identity, part, restore };
+    restoring.take_entities()?;
+    restoring.take_runs()?;
+    restoring.take_tables();
+    restoring.take_keys()?;
+    restoring.finish()
+}
+
+/// A shard that takes up its part.
+struct Restoring<'a> {
+    loaders: &'a mut dyn Loaders,
+    identity: LogIdentity,
+    part: &'a RecoveredPart,
+    restore: ShardRestore,
+}
+
+impl Restoring<'_> {
+    fn take_entities(&mut self) -> Result<(), ReadError> {
+        for location in &self.part.entities {
+            if !self.restore.leaves(place_of(&self.identity, *location)) {
+                let entities = record(self.loaders.reader(), self.identity, *location)?;
+                self.restore.entities(entities.payload()).map_err(|error| refused(&self.part.head, error))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn take_runs(&mut self) -> Result<(), ReadError> {
+        let identity = self.identity;
+        let load = |reader: &mut dyn SegmentReader, (listed, records): &(ListedRun, Vec<RecordLocation>)| {
+            let mut stretch = Stretch::new(reader, identity, records.last());
+            let places = records.iter().map(|location| place_of(&identity, *location)).collect();
+            StoredRun::read(*listed, places, |place: Place| stretch.payload(location_of(&identity, place)))
+        };
+        for run in load_each(self.loaders, &self.part.runs, load, &mut || ()) {
+            self.restore.run(run?.map_err(|error| refused(&self.part.head, error))?);
+        }
+        Ok(())
+    }
+
+    /// A table stands for its keys (G20). Where one cannot be read, its keys are, and all behind them.
+    fn take_tables(&mut self) {
+        let identity = self.identity;
+        for keys in &self.part.keys {
+            let place = place_of(&identity, keys.location);
+            self.restore.keys_at(KeysAt { first: keys.first, next: keys.next, place });
+        }
+        let load = |reader: &mut dyn SegmentReader, table: &&RecoveredTable| {
+            let mut stretch = Stretch::new(reader, identity, table.pieces.last());
+            StoredTable::read(table.pieces.len(), |piece| stretch.payload(table.pieces[piece]).ok())
+        };
+        let mut chain: Vec<&RecoveredTable> = Vec::new();
+        for table in self.part.tables.iter().filter(|_| self.restore.wants_tables()) {
+            let next_key = chain.last().map_or(self.restore.next_key(), |last| last.next);
+            if (table.first..table.next).contains(&next_key) {
+                chain.push(table);
+            }
+        }
+        for table in load_each(self.loaders, &chain, load, &mut || ()).into_iter().flatten() {
+            self.restore.table(table);
+        }
+    }
+
+    /// The keys that no table has. The shard takes up one batch while the loaders read the next.
+    fn take_keys(&mut self) -> Result<(), ReadError> {
+        let identity = self.identity;
+        let known = self.restore.next_key();
+        let wanted: Vec<KeysRecord> =
+            self.part.keys.iter().filter(|keys| keys.next > known).copied().collect();
+        let stretches: Vec<&[KeysRecord]> = wanted.chunks(STRETCH_RECORDS).collect();
+        let load = |reader: &mut dyn SegmentReader, records: &&[KeysRecord]| {
+            let mut stretch = Stretch::new(reader, identity, records.last().map(|keys| &keys.location));
+            records
+                .iter()
+                .map(|keys| Ok(ReadKeys { at: *keys, buffer: stretch.record(keys.location)? }))
+                .collect()
+        };
+        let mut read: Vec<Result<Vec<ReadKeys>, ReadError>> = Vec::new();
+        for batch in stretches.chunks(BATCH_STRETCHES).chain([&[][..]]) {
+            let mut taken = Ok(());
+            let mut take = || taken = read.drain(..).try_for_each(|keys| take_up(&mut self.restore, &keys?));
+            read = load_each(self.loaders, batch, load, &mut take);
+            taken?;
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> Result<Shard, ReadError> {
+        let Restoring { loaders, identity, part, restore } = self;
+        let shard =
+            restore.finish_by(|jobs| loaders.run(jobs.into_iter().map(as_load).collect(), &mut || ()));
+        let mut shard = shard.map_err(|error| refused(&part.head, error))?;
+        shard.store.warm_up(|place| {
+            let RecordLocation { log, segment, offset, bytes } = location_of(&identity, place);
+            let mut blocks = vec![Block::ZERO; bytes as usize / BLOCK_BYTES];
+            loaders.reader().read(log, segment, offset, &mut blocks).ok().map(|()| blocks.as_bytes().to_vec())
+        });
+        Ok(shard)
+    }
+}
+
+/// Reads records that mostly follow each other in a log.
+struct Stretch<'a> {
+    reader: &'a mut dyn SegmentReader,
+    identity: LogIdentity,
+    ahead: ReadAhead,
+}
+
+impl<'a> Stretch<'a> {
+    fn new(
+        reader: &'a mut dyn SegmentReader,
+        identity: LogIdentity,
+        last: Option<&RecordLocation>,
+    ) -> Stretch<'a> {
+        Stretch { reader, identity, ahead: ReadAhead::new(identity.segment_bytes).ending_with(last.copied()) }
+    }
+
+    fn record(&mut self, location: RecordLocation) -> Result<BlockBuffer, ReadError> {
+        checked(self.identity, location, self.ahead.read(self.reader, location).map_err(ReadError::Device)?)
+    }
+
+    fn payload(&mut self, location: RecordLocation) -> Result<Vec<u8>, ReadError> {
+        Ok(self.record(location)?.payload().to_vec())
+    }
+}
+
+struct ReadKeys {
+    at: KeysRecord,
+    buffer: BlockBuffer,
+}
+
+fn take_up(restore: &mut ShardRestore, records: &[ReadKeys]) -> Result<(), ReadError> {
+    for ReadKeys { at, buffer } in records {
+        restore.keys(at.first, at.next, buffer.payload()).map_err(|error| refused(restore.head(), error))?;
+    }
+    Ok(())
+}
+
+fn as_load(job: Job<'_>) -> Load<'_> {
+    Box::new(|_| job())
+}
+
+fn refused(head: &PartHead, error: RestoreError) -> ReadError {
+    ReadError::Restore { slot: head.slot, shard: head.shard, error }
+}
+
+/// One load reads so many records of keys. Those are about a megabyte.
+const STRETCH_RECORDS: usize = 14;
+
+/// A batch has so many loads. Two batches are in memory at once.
+const BATCH_STRETCHES: usize = 8;

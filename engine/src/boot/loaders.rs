@@ -1,0 +1,72 @@
+//! The threads that read a shard's indexes at a start (G36). While one waits for the disk, another one computes.
+
+use std::sync::Mutex;
+use std::thread;
+
+use assize_device::DataDirectory;
+use assize_node::boot::{Load, Loaders};
+use assize_wal::SegmentReader;
+
+/// Starts threads for each batch of loads. They run on the CPUs that the calling thread has.
+pub(super) struct Threads(pub(super) DataDirectory);
+
+impl Loaders for Threads {
+    fn reader(&mut self) -> &mut dyn SegmentReader {
+        &mut self.0
+    }
+
+    fn run(&mut self, loads: Vec<Load<'_>>, meanwhile: &mut dyn FnMut()) {
+        let threads = loads.len().min(THREADS_MAX);
+        let queue = Mutex::new(loads.into_iter());
+        let next = || queue.lock().expect("no load runs under the lock").next();
+        let work = |mut reader: DataDirectory| {
+            while let Some(load) = next() {
+                load(&mut reader);
+            }
+        };
+        thread::scope(|scope| {
+            for _ in 0..threads {
+                let reader = self.0.clone();
+                // Where the host gives no more threads, the calling one does the rest.
+                _ = thread::Builder::new().name("loader".into()).spawn_scoped(scope, move || work(reader));
+            }
+            meanwhile();
+            work(self.0.clone());
+        });
+    }
+}
+
+/// With reads of a megabyte, so many keep a fast disk busy.
+const THREADS_MAX: usize = 8;
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Barrier;
+
+    use super::*;
+
+    #[test]
+    fn g36_each_load_runs_once_beside_others_and_beside_the_calling_thread() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut threads = Threads(DataDirectory::open(folder.path(), true).unwrap());
+        // Nobody passes unless two loads and the calling thread are here at once.
+        let meeting = &Barrier::new(3);
+        let mut runs = [0; 5 * THREADS_MAX];
+        let loads = runs.iter_mut().enumerate().map(|(number, runs)| -> Load<'_> {
+            Box::new(move |reader| {
+                assert_eq!(reader.logs(), Ok(Vec::new()));
+                if number < 2 {
+                    meeting.wait();
+                }
+                *runs += 1;
+            })
+        });
+        let mut callers = Vec::new();
+        threads.run(loads.collect(), &mut || {
+            meeting.wait();
+            callers.push(thread::current().id());
+        });
+        assert_eq!(runs, [1; 5 * THREADS_MAX]);
+        assert_eq!(callers, [thread::current().id()]);
+    }
+}
