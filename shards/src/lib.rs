@@ -26,6 +26,7 @@ mod evaluated;
 pub mod exchange;
 mod grain;
 mod index;
+mod job;
 pub mod limits;
 mod lsm;
 mod name;
@@ -58,6 +59,7 @@ pub use endings::{Decided, DomainEndings, Endings};
 pub use evaluated::{Difference, Evaluated, Piece};
 pub use exchange::Exchange;
 pub use grain::Grain;
+pub use job::Job;
 #[doc(hidden)]
 pub use lsm::runs::{ProbedRun, probe_run};
 pub use lsm::runs::{RangeRead, Snapshot, Sorted, Unsorted};

@@ -1,7 +1,7 @@
 //! Damage to a segment that a replica may have open.
 //!
-//! It goes past the page cache, as the replica's own writes do. Where a direct write meets a dirty page, Linux fails the
-//! next flush of that file with EIO, and the replica would stop for that in place of the damage.
+//! It goes past the page cache, as the replica's own writes do. Where a direct write meets a dirty page, Linux fails
+//! the next flush of that file with EIO, and the replica would stop for that in place of the damage.
 
 use std::fs::File;
 use std::ops::Range;

@@ -15,7 +15,7 @@ mod deal;
 mod restore;
 
 pub use deal::{Dealer, Dealing};
-pub use restore::{Job, RestoreError, ShardRestore, StoredRun};
+pub use restore::{RestoreError, ShardRestore, StoredRun};
 
 use alloc::vec::Vec;
 

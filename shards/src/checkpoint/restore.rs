@@ -1,6 +1,5 @@
 //! A shard from its part of a checkpoint.
 
-use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -11,6 +10,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::{CheckpointError, ListedRun, PartHead, SavedEntity, SumDigest};
 use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 
+use crate::job::Job;
 use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
@@ -29,9 +29,6 @@ pub struct ShardRestore {
     unread: VecDeque<Place>,
     has_runs: bool,
 }
-
-/// Work of a start that any thread may do, beside other jobs (G36).
-pub type Job<'a> = Box<dyn FnOnce() + Send + 'a>;
 
 /// The summary of a run that a start has read.
 pub struct StoredRun(Run);

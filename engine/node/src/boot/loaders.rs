@@ -1,5 +1,5 @@
-//! Who reads a shard's indexes at a start (G36). They grow with the shard's age, and their parts are independent, so the
-//! shell reads them on several threads.
+//! Who reads a shard's indexes at a start (G36). They grow with the shard's age, and their parts are independent, so
+//! the shell reads them on several threads.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -6,10 +6,10 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_domain::DomainRegistry;
-use assize_shards::checkpoint::Job;
+
 use assize_shards::disk::Place;
 use assize_shards::{
-    KeysAt, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StoredRun, StoredTable,
+    Job, KeysAt, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StoredRun, StoredTable,
 };
 use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredTable};
 use assize_wal::{BLOCK_BYTES, Block, BlockBuffer, LogIdentity, RecordLocation, SegmentReader};

@@ -29,8 +29,8 @@ use super::run::Run;
 use super::sorting::{Sorted, Unsorted};
 use super::writer::{Finishing, Writer};
 use crate::Name;
-use crate::checkpoint::Job;
 use crate::grain::Grain;
+use crate::job::Job;
 use crate::lsm::disk::Disk;
 use crate::state::State;
 

@@ -49,8 +49,8 @@ pub(crate) use search::{Search, Sought};
 pub use sorting::{Sorted, Unsorted};
 
 use crate::Name;
-use crate::checkpoint::Job;
 use crate::grain::Grain;
+use crate::job::Job;
 use crate::lsm::disk::{Disk, Place};
 use crate::state::State;
 use batch::Batch;
