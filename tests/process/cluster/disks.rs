@@ -1,9 +1,10 @@
-//! Disks that forget, and disks that are full: of one replica of three.
+//! Disks that forget, and disks that are full: mostly of one replica of three.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use assize_client::{AnswerOwned, Client, Options};
 use assize_inventory::item_id;
 
 use super::namespaces::{SmallDisk, in_namespaces};
@@ -14,6 +15,7 @@ use crate::engine::DEADLINE;
 use crate::faces::{Answer, ask, ask_until};
 use crate::load::{WAREHOUSE, adjust};
 use crate::rng::Rng;
+use crate::site::{Settings, Site};
 
 /// L5, P5: one bit of what one replica logged is another when it starts. It says so, fetches what it lost from the
 /// others, and ends where they do.
@@ -117,6 +119,31 @@ fn a_follower_whose_disk_is_full_does_not_stop_the_others() {
 #[test]
 fn a_leader_whose_disk_is_full_does_not_stop_the_others() {
     survive_full_disk("a_leader_whose_disk_is_full_does_not_stop_the_others", true);
+}
+
+/// R6: it asks the disk for space again and again. That must not count as room.
+#[test]
+fn r6_a_single_replica_is_not_ready_while_its_disk_is_full() {
+    in_namespaces("cluster::disks::r6_a_single_replica_is_not_ready_while_its_disk_is_full", || {
+        let site = Site::new(Settings::with_checkpoints(vec![vec![0]]));
+        let disk = SmallDisk::mount(&site.data(), DISK_BYTES);
+        site.format(&[]);
+        let engine = site.start();
+        disk.fill();
+        let options = Options { call_timeout: Duration::from_secs(2), ..Options::default() };
+        let mut client = Client::connect(&[engine.address()], options).unwrap();
+        let events: Vec<_> = (0..4_000).map(|item| adjust(item % 50, 1)).collect();
+        let until = Instant::now() + 2 * DEADLINE;
+        while !ask(&engine, "GET", "/readyz").body.contains("no event gets through") {
+            let _refused = client.submit_in_any_order(&events);
+            assert!(Instant::now() < until, "it stays ready:\n{}", engine.said());
+        }
+        // A load balancer sends nobody until it is ready.
+        drop(client);
+        disk.relieve();
+        ask_until(&engine, "/readyz", |answer| answer.status == 200);
+        assert!(engine.client().submit_in_any_order(&events).unwrap().iter().all(AnswerOwned::took_effect));
+    });
 }
 
 /// Enough for the load while nothing fills it.

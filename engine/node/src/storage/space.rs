@@ -295,13 +295,12 @@ impl Room {
         self.is_stale
     }
 
-    /// Whether a log is at its limit and takes no event. Room is wanted then, also once clients stay away.
+    /// Whether a log takes no event. Room is wanted then, also once clients stay away.
+    ///
+    /// A log on a full disk is not at its limit while it asks for space again, and takes no event then either.
     pub(crate) fn is_full(&mut self) -> bool {
         let nothing = Promised::default();
-        let is_full = self.log_at_limit && self.log < self.log_wanted(nothing) + SPARE_BYTES
-            || self.outcomes_at_limit && self.outcomes < self.outcomes_wanted(nothing, 1);
-        self.wanted |= is_full;
-        is_full
+        self.lacks(self.log_wanted(nothing) + SPARE_BYTES, self.outcomes_wanted(nothing, 1))
     }
 
     /// The events of a stripe for whose changes it has room, if it keeps changes.
@@ -312,15 +311,21 @@ impl Room {
 
     /// Whether the log and the outcome stream surely take so many bytes.
     fn has(&mut self, log: u64, outcomes: u64) -> bool {
-        let (log_short, outcomes_short) = (log > self.log, outcomes > self.outcomes);
-        self.wanted |= log_short && self.log_at_limit || outcomes_short && self.outcomes_at_limit;
-        self.unready |= log_short && !self.log_at_limit;
-        self.outcomes_missed |= outcomes_short;
-        let has: bool = self.docket_open && !log_short && !outcomes_short;
+        let has: bool = !self.lacks(log, outcomes) && self.docket_open;
         if has {
             self.promised_to_admitted = outcomes;
         }
         has
+    }
+
+    /// Whether the log or the outcome stream may not take so many bytes. It notes what would make that room.
+    fn lacks(&mut self, log: u64, outcomes: u64) -> bool {
+        let log_short = log > self.log;
+        let outcomes_short = outcomes > self.outcomes;
+        self.wanted |= log_short && self.log_at_limit || outcomes_short && self.outcomes_at_limit;
+        self.unready |= log_short && !self.log_at_limit;
+        self.outcomes_missed |= outcomes_short;
+        log_short || outcomes_short
     }
 
     /// What a stripe of so many events may take in the outcome stream. A leader with other limits may seal a larger one
