@@ -20,9 +20,13 @@ pub(super) fn recover(
     let logs = flush_logs(&mut directory.clone(), superblock)?;
     let scans = thread::scope(|scope| {
         let scan = |log| move || scan_at_start(&mut directory.clone(), superblock, log, peers);
-        let threads: Vec<_> = logs.into_iter().map(|log| scope.spawn(scan(log))).collect();
-        let scans =
-            threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        let spawn = |log| thread::Builder::new().spawn_scoped(scope, scan(log)).map_err(|_| log);
+        let threads: Vec<_> = logs.into_iter().map(spawn).collect();
+        let scans = threads.into_iter().map(|thread| match thread {
+            Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+            // The host gives no more threads.
+            Err(log) => scan(log)(),
+        });
         scans.collect::<Result<_, _>>()
     })?;
     judge(scans, superblock, &mut AcceptRead::parse, peers)
