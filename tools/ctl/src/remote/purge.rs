@@ -32,7 +32,8 @@ pub(crate) fn purge(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended
         left.push((of.replica, address));
     }
     aside::say(format_args!(
-        "purging through slot {slot}. Retries need its outcomes for another {} s at most",
+        "purging through slot {slot}. Retries need its outcomes for another {} s at most, or longer if the TTL was \
+         shortened lately",
         ttl_ms.div_ceil(1000)
     ));
     let (order, began): (String, Instant) = (json!({"slot": slot}).to_string(), Instant::now());

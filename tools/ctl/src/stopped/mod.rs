@@ -55,7 +55,8 @@ use crate::superblock::find_directory;
 type Scan = fn(&mut dyn SegmentReader, &Superblock, LogId, Peers) -> Result<LogScan, RecoveryError>;
 
 const MAY_BE_REPAIRED: &str = "A start may repair this, so restore no backup yet: a running replica corrects one wrong bit \
-    by itself, and fetches more from its peers. Its log then says `block-repaired`, or else `bad-block`";
+    by itself, and fetches more from its peers. Once it needs the record or its scrubber gets there, its log says \
+    `block-repaired`, or else `bad-block`";
 
 /// Reads a log whole, but old outcomes by their contents as a start does: no state depends on those.
 pub(crate) fn scan_without_old_outcomes(
