@@ -32,8 +32,8 @@ pub(crate) fn purge(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended
         left.push((of.replica, address));
     }
     aside::say(format_args!(
-        "purging through slot {slot}. Retries need its outcomes for another {} s at most, or longer if the TTL was \
-         shortened lately",
+        "purging through slot {slot}. Retries need its outcomes for one TTL, which is {} s. If the TTL was \
+         shortened lately, the old one counts",
         ttl_ms.div_ceil(1000)
     ));
     let (order, began): (String, Instant) = (json!({"slot": slot}).to_string(), Instant::now());
@@ -61,7 +61,7 @@ pub(crate) fn purge(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended
         if left.is_empty() {
             return Ok(Exit::Success);
         }
-        // Each question is a line in the audit log.
+        // A replica tells of the end only when asked. Each question is a line in the audit log, so the pauses grow.
         std::thread::sleep((began.elapsed() / 10).clamp(Duration::from_millis(250), Duration::from_secs(60)));
     }
 }
