@@ -61,7 +61,7 @@ fn described(checkpoint: &RecoveredCheckpoint) -> Value {
 }
 
 fn text(checkpoint: &RecoveredCheckpoint, value: &Value) -> String {
-    let mut table = Table::new(&["shard", "entities", "records", "keys", "records of keys"]);
+    let mut table = Table::new(&["shard", "entities", "records of entities", "keys", "records of keys"]);
     for part in value["parts"].as_array().into_iter().flatten() {
         let columns = ["shard", "entities", "records", "keys", "keys_records"];
         table.row(columns.iter().map(|column| part[*column].to_string()).collect());
