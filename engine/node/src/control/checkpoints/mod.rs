@@ -63,8 +63,10 @@ pub(crate) struct Coordinator {
     replica: ReplicaId,
     /// Log bytes since the last slot that was flagged.
     bytes: u64,
-    /// Slots flagged one after the other while a peer was behind.
+    /// Flags that were put off one after the other while a peer was behind.
     flagged_behind: u32,
+    /// A checkpoint has found the log too full to keep any of it for a peer, and some peer has been behind ever since.
+    is_log_tight: bool,
     /// A core has no room for more events.
     short_of_room: bool,
     /// Since when a shard asks for a checkpoint.
@@ -155,6 +157,7 @@ impl Coordinator {
             replica,
             bytes: 0,
             flagged_behind: 0,
+            is_log_tight: false,
             short_of_room: false,
             wished_at: None,
             space: SpaceForAll::new(cores, active.map_or(Slot::ZERO, |active| active.slot)),
@@ -224,13 +227,13 @@ impl Coordinator {
         self.short_of_room = true;
     }
 
-    /// A shard asks for a checkpoint (G21). True if one is to be taken. A peer that is behind needs the log that it
-    /// would give up, so that gets some time: twice as much each time.
+    /// A shard asks for a checkpoint (G21). True if one is to be taken. A peer that is behind needs the log below it.
+    /// Only where that cannot be kept does the peer get some time: twice as much each time (G39).
     pub(crate) fn handle_wish(&mut self, now_ns: u64) -> bool {
         let until: u64 = *self.wished_at.get_or_insert(now_ns)
             + (WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX));
-        let is_granted: bool =
-            self.flagged.is_none() && self.has_space() && (now_ns >= until || !self.is_peer_behind());
+        let is_put_off: bool = self.is_log_tight && self.is_peer_behind() && now_ns < until;
+        let is_granted: bool = self.flagged.is_none() && self.has_space() && !is_put_off;
         self.short_of_room |= is_granted;
         is_granted
     }
@@ -240,7 +243,10 @@ impl Coordinator {
     pub(crate) fn handle_formed(&mut self, slot: Slot, bytes: u64, flagged: bool) {
         self.bytes += bytes;
         if flagged {
-            self.flagged_behind = if self.is_peer_behind() { self.flagged_behind + 1 } else { 0 };
+            let was_put_off =
+                self.is_log_tight || self.bytes >= distance(self.checkpoint_bytes, self.entities);
+            self.flagged_behind =
+                if self.is_peer_behind() { self.flagged_behind + u32::from(was_put_off) } else { 0 };
             self.flagged = Some(slot);
             self.bytes = 0;
             (self.short_of_room, self.wished_at) = (false, None);
