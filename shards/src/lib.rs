@@ -60,9 +60,9 @@ pub use evaluated::{Difference, Evaluated, Piece};
 pub use exchange::Exchange;
 pub use grain::Grain;
 pub use job::Job;
+pub use lsm::runs::{NewFilter, RangeRead, Snapshot, Sorted, Unsorted};
 #[doc(hidden)]
 pub use lsm::runs::{ProbedRun, probe_run};
-pub use lsm::runs::{RangeRead, Snapshot, Sorted, Unsorted};
 pub use lsm::{MemoryPool, Scanned, StorageCounts, Store, disk};
 pub use name::Name;
 pub use parameters::PARAMETERS;

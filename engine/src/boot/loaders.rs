@@ -5,6 +5,7 @@ use std::thread;
 
 use assize_device::DataDirectory;
 use assize_node::boot::{Load, Loaders};
+use assize_shards::Job;
 use assize_wal::SegmentReader;
 
 /// Starts threads for each batch of loads. They run on the CPUs that the calling thread has.
@@ -16,24 +17,39 @@ impl Loaders for Threads {
     }
 
     fn run(&mut self, loads: Vec<Load<'_>>, meanwhile: &mut dyn FnMut()) {
-        let threads = loads.len().min(THREADS_MAX);
-        let queue = Mutex::new(loads.into_iter());
-        let next = || queue.lock().expect("no load runs under the lock").next();
-        let work = |mut reader: DataDirectory| {
-            while let Some(load) = next() {
-                load(&mut reader);
-            }
-        };
-        thread::scope(|scope| {
-            for _ in 0..threads {
-                let reader = self.0.clone();
-                // Where the host gives no more threads, the calling one does the rest.
-                _ = thread::Builder::new().name("loader".into()).spawn_scoped(scope, move || work(reader));
-            }
-            meanwhile();
-            work(self.0.clone());
-        });
+        let directory = &self.0;
+        share_out(loads, THREADS_MAX, |load| load(&mut directory.clone()), meanwhile);
     }
+
+    fn compute(&mut self, jobs: Vec<Job<'_>>, meanwhile: &mut dyn FnMut(&mut dyn Loaders)) {
+        let other_cpus = thread::available_parallelism().map_or(0, |cpus| cpus.get() - 1);
+        share_out(jobs, other_cpus.min(THREADS_MAX), |job| job(), &mut || meanwhile(self));
+    }
+}
+
+/// So many new threads `run` the tasks. The calling thread joins them after `meanwhile`.
+fn share_out<Task: Send>(
+    tasks: Vec<Task>,
+    threads: usize,
+    run: impl Fn(Task) + Sync,
+    meanwhile: &mut dyn FnMut(),
+) {
+    let threads = threads.min(tasks.len());
+    let queue = Mutex::new(tasks.into_iter());
+    let next = || queue.lock().expect("no task runs under the lock").next();
+    let work = || {
+        while let Some(task) = next() {
+            run(task);
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..threads {
+            // Where the host gives no more threads, the calling one does the rest.
+            _ = thread::Builder::new().name("loader".into()).spawn_scoped(scope, work);
+        }
+        meanwhile();
+        work();
+    });
 }
 
 /// With reads of a megabyte, so many keep a fast disk busy.
@@ -68,5 +84,19 @@ mod tests {
         });
         assert_eq!(runs, [1; 5 * THREADS_MAX]);
         assert_eq!(callers, [thread::current().id()]);
+    }
+
+    #[test]
+    fn g36_each_job_runs_once_while_the_calling_thread_runs_loads() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut threads = Threads(DataDirectory::open(folder.path(), true).unwrap());
+        let mut runs = [0; 5 * THREADS_MAX];
+        let jobs = runs.iter_mut().map(|runs| -> Job<'_> { Box::new(move || *runs += 1) });
+        let mut logs = Vec::new();
+        threads.compute(jobs.collect(), &mut |loaders| {
+            loaders.run(vec![Box::new(|reader| logs.push(reader.logs()))], &mut || ());
+        });
+        assert_eq!(runs, [1; 5 * THREADS_MAX]);
+        assert_eq!(logs, [Ok(Vec::new())]);
     }
 }

@@ -10,11 +10,10 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::{CheckpointError, ListedRun, PartHead, SavedEntity, SumDigest};
 use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 
-use crate::job::Job;
 use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
-use crate::lsm::runs::{Run, Total};
+use crate::lsm::runs::{NewFilter, Run, Snapshot, Total};
 use crate::warden::{KeysAt, KeysError, StoredTable};
 use crate::{PanicGuard, Shard, ShardConfig};
 
@@ -134,6 +133,12 @@ impl ShardRestore {
         self.shard.store.entities.runs.push(run);
     }
 
+    /// The runs that it has taken up.
+    #[must_use]
+    pub fn runs(&self) -> Snapshot {
+        self.shard.store.entities.runs.unpinned()
+    }
+
     /// Where the next of the records lies that cover its keys.
     pub fn keys_at(&mut self, record: KeysAt) {
         self.shard.warden.restore_record(record, self.head.keys_next);
@@ -173,14 +178,15 @@ impl ShardRestore {
     /// # Errors
     /// [`RestoreError`] when the records are not those that the head is about.
     pub fn finish(self) -> Result<Shard, RestoreError> {
-        self.finish_by(|jobs| jobs.into_iter().for_each(|job| job()))
+        let filter = NewFilter::make(&self.runs(), |jobs| jobs.into_iter().for_each(|job| job()));
+        self.finish_with(filter)
     }
 
-    /// The same, where `run_all` runs each of the jobs that it is given, in any order.
+    /// The same with a filter that was made for all its [`runs`](ShardRestore::runs).
     ///
     /// # Errors
     /// As [`ShardRestore::finish`].
-    pub fn finish_by(mut self, run_all: impl FnOnce(Vec<Job<'_>>)) -> Result<Shard, RestoreError> {
+    pub fn finish_with(mut self, filter: NewFilter) -> Result<Shard, RestoreError> {
         let (entities, head) = (self.entities, &self.head);
         let (found, expected) = (
             Total { count: entities, sum: self.digest },
@@ -206,7 +212,7 @@ impl ShardRestore {
             // The rows themselves are compared with the head by each full merge and each backup (G18).
             let entities = &mut self.shard.store.entities;
             entities.restore_count(self.shard.window.entities_executed);
-            run_all(entities.runs.end_restoring());
+            entities.runs.take_filter(filter);
             let mut of_rows: SumDigest = expected.sum;
             of_rows.remove(found.sum);
             entities.cache.sum.join(of_rows);

@@ -272,6 +272,13 @@ impl Store {
         self.entities.runs.purging() != (false, false)
     }
 
+    /// Whether no further slot may begin: for want of room (G4), or because the next checkpoint is due and the disk
+    /// has not taken the rows of the last one (G38).
+    pub(crate) fn must_wait(&self, may_evict: bool) -> bool {
+        self.entities.must_wait(may_evict)
+            || self.entities.is_writing_checkpoint() && self.replay_hundredths() >= 100
+    }
+
     /// Whether it asks for a checkpoint.
     pub(crate) fn wants_checkpoint(&self) -> bool {
         let frees_log = || Done::of(&self.entities).since(self.checkpointed).frees_log(&self.entities);
@@ -292,10 +299,11 @@ impl Store {
         self.entities.forget_unwarmed();
     }
 
-    /// The shard was just restored. If its domains reach, it loads what has changed last (G31). `read` gives blocks.
-    pub fn warm_up(&mut self, read: impl FnMut(Place) -> Option<Vec<u8>>) {
+    /// The shard was just restored. If its domains reach, it loads what has changed last (G31). `read_all` gives the
+    /// blocks of each place, and may read them at once.
+    pub fn warm_up(&mut self, read_all: impl FnMut(&[Place]) -> Option<Vec<Vec<u8>>>) {
         if self.reaches {
-            warming::warm_up(&mut self.entities, read);
+            warming::warm_up(&mut self.entities, read_all);
             warming::note_unwarmed(&mut self.entities);
         }
     }

@@ -9,9 +9,17 @@ use super::runs::Amount;
 
 /// Fills the cache from the newest runs. It stops at what cannot be read: whoever needs that row finds the damage, and
 /// has it repaired.
-pub(super) fn warm_up(entities: &mut Entities, read: impl FnMut(Place) -> Option<Vec<u8>>) {
+pub(super) fn warm_up(entities: &mut Entities, mut read_all: impl FnMut(&[Place]) -> Option<Vec<Vec<u8>>>) {
     let newest = entities.runs.now().newest_within(limit(entities));
-    _ = newest.read_rows(read, |row| entities.install_early(row));
+    for hashes in newest.wide_ranges() {
+        let mut range = newest.read(hashes);
+        let places: Vec<Place> = range.places().collect();
+        let Some(all_blocks) = read_all(&places) else { return };
+        if all_blocks.into_iter().enumerate().any(|(number, blocks)| range.fill(number, blocks).is_err()) {
+            return;
+        }
+        range.rows().into_iter().for_each(|(_, row)| entities.install_early(row));
+    }
 }
 
 /// The runs have changed. Notes which rows a start would leave on the disk.

@@ -21,7 +21,7 @@ use crate::{Name, StorageCounts};
 pub(crate) enum Wait {
     /// The oldest keys of the ring must become durable.
     Keys,
-    /// The cache is full, or there are too many runs.
+    /// The cache is full, there are too many runs, or a checkpoint is far behind.
     Room,
     /// A read, or an earlier stripe.
     Other,
@@ -109,7 +109,7 @@ impl Shard {
             | self.store.make_room(at_leisure);
         any |= self.begin_loads();
         // A loan that came back may have removed an entity. That makes room without any chore.
-        any |= self.waits == Some(Wait::Room) && !self.store.entities.must_wait(self.timers.has_seen_all());
+        any |= self.waits == Some(Wait::Room) && !self.store.must_wait(self.timers.has_seen_all());
         if any {
             self.wake();
         }
@@ -199,7 +199,7 @@ impl Shard {
         let needs_keys = || work.unjudged != 0 || work.checkpoint || manifest.list().is_some();
         let why: Wait = if self.store.intake.is_some() {
             Wait::Other
-        } else if self.may_spill && self.store.entities.must_wait(self.timers.has_seen_all()) {
+        } else if self.may_spill && self.store.must_wait(self.timers.has_seen_all()) {
             Wait::Room
         } else if needs_keys() && !self.warden.expire_cold(manifest.time, &mut self.store.disk) {
             Wait::Other

@@ -230,8 +230,9 @@ fn keep_likely(keys: &mut Vec<(EventKey, u64)>, filter: &Filter) {
     keys.truncate(kept);
 }
 
-/// For each key that is looked up, the filter takes in so many buckets that it lacks.
-const FILTERED_BUCKETS: usize = 8;
+/// For each key that is looked up, the filter takes in so many buckets that it lacks. More would slow a replay down by
+/// more than the filter saves it.
+const FILTERED_BUCKETS: usize = 2;
 
 /// Keys of one step (X12).
 const COOLED_TOGETHER: u64 = 2048;

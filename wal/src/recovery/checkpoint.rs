@@ -162,10 +162,12 @@ fn runs_of(
     };
     let mut runs: Vec<(ListedRun, Vec<RecordLocation>)> =
         listed.into_iter().map(|run| (run, Vec::new())).collect();
+    let mut by_id: BTreeMap<u64, &mut Vec<RecordLocation>> =
+        runs.iter_mut().map(|(listed, records)| (listed.id, records)).collect();
     for record in scans.iter().flat_map(|scan| &scan.records) {
         if let Entry::Run { shard, run, number } = record.header.entry
             && shard == head.shard
-            && let Some((_, records)) = runs.iter_mut().find(|(listed, _)| listed.id == run)
+            && let Some(records) = by_id.get_mut(&run)
             && number == records.len() as u64
         {
             records.push(record.location);

@@ -4,6 +4,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use assize_shards::Job;
 use assize_wal::SegmentReader;
 
 /// A job that may read segments.
@@ -17,6 +18,9 @@ pub trait Loaders {
     /// Runs each load, in any order or at once. The thread that calls runs `meanwhile`, once. It returns when all have
     /// ended.
     fn run(&mut self, loads: Vec<Load<'_>>, meanwhile: &mut dyn FnMut());
+
+    /// The same for jobs that read nothing. They leave a CPU to `meanwhile`, which may run loads.
+    fn compute(&mut self, jobs: Vec<Job<'_>>, meanwhile: &mut dyn FnMut(&mut dyn Loaders));
 }
 
 /// Runs one load after the other.
@@ -30,6 +34,11 @@ impl Loaders for InTurn<'_> {
     fn run(&mut self, loads: Vec<Load<'_>>, meanwhile: &mut dyn FnMut()) {
         meanwhile();
         loads.into_iter().for_each(|load| load(self.0));
+    }
+
+    fn compute(&mut self, jobs: Vec<Job<'_>>, meanwhile: &mut dyn FnMut(&mut dyn Loaders)) {
+        meanwhile(self);
+        jobs.into_iter().for_each(|job| job());
     }
 }
 

@@ -1,6 +1,5 @@
 //! A shard from the records of its part of the checkpoint.
 
-use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -9,7 +8,7 @@ use assize_domain::DomainRegistry;
 
 use assize_shards::disk::Place;
 use assize_shards::{
-    Job, KeysAt, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StoredRun, StoredTable,
+    KeysAt, NewFilter, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StoredRun, StoredTable,
 };
 use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredTable};
 use assize_wal::{BLOCK_BYTES, Block, BlockBuffer, LogIdentity, RecordLocation, SegmentReader};
@@ -17,7 +16,7 @@ use assize_wire::checkpoint::{ListedRun, PartHead};
 use zerocopy::IntoBytes;
 
 use super::ahead::ReadAhead;
-use super::loaders::{InTurn, Load, Loaders, load_each};
+use super::loaders::{InTurn, Loaders, load_each};
 use super::reader::{ReadError, checked, record};
 use crate::storage::{location_of, place_of};
 
@@ -60,48 +59,60 @@ pub fn restore_shard_by(
     let part = checkpoint.parts.iter().find(|part| part.head.shard == shard);
     let part = part.ok_or(ReadError::NoPart { slot, shard })?;
     let restore = ShardRestore::new(config, domains, guard, part.head, checkpoint.at.time);
-    let mut restoring = Restoring { loaders, identity, part, restore };
-    restoring.take_entities()?;
-    restoring.take_runs()?;
-    restoring.take_tables();
-    restoring.take_keys()?;
-    restoring.finish()
+    let mut restoring = Restoring { identity, part, restore };
+    restoring.take_entities(loaders.reader())?;
+    restoring.take_runs(loaders)?;
+    let filter = restoring.make_filter_and_take_keys(loaders)?;
+    let mut shard = restoring.restore.finish_with(filter).map_err(|error| refused(&part.head, error))?;
+    shard.store.warm_up(|places| blocks_of(loaders, &identity, places));
+    Ok(shard)
 }
 
 /// A shard that takes up its part.
 struct Restoring<'a> {
-    loaders: &'a mut dyn Loaders,
     identity: LogIdentity,
     part: &'a RecoveredPart,
     restore: ShardRestore,
 }
 
 impl Restoring<'_> {
-    fn take_entities(&mut self) -> Result<(), ReadError> {
+    fn take_entities(&mut self, reader: &mut dyn SegmentReader) -> Result<(), ReadError> {
         for location in &self.part.entities {
             if !self.restore.leaves(place_of(&self.identity, *location)) {
-                let entities = record(self.loaders.reader(), self.identity, *location)?;
+                let entities = record(reader, self.identity, *location)?;
                 self.restore.entities(entities.payload()).map_err(|error| refused(&self.part.head, error))?;
             }
         }
         Ok(())
     }
 
-    fn take_runs(&mut self) -> Result<(), ReadError> {
+    fn take_runs(&mut self, loaders: &mut dyn Loaders) -> Result<(), ReadError> {
         let identity = self.identity;
         let load = |reader: &mut dyn SegmentReader, (listed, records): &(ListedRun, Vec<RecordLocation>)| {
             let mut stretch = Stretch::new(reader, identity, records.last());
             let places = records.iter().map(|location| place_of(&identity, *location)).collect();
             StoredRun::read(*listed, places, |place: Place| stretch.payload(location_of(&identity, place)))
         };
-        for run in load_each(self.loaders, &self.part.runs, load, &mut || ()) {
+        for run in load_each(loaders, &self.part.runs, load, &mut || ()) {
             self.restore.run(run?.map_err(|error| refused(&self.part.head, error))?);
         }
         Ok(())
     }
 
+    /// The filter needs only the CPUs, and the keys need mostly the disk. So both are done at once.
+    fn make_filter_and_take_keys(&mut self, loaders: &mut dyn Loaders) -> Result<NewFilter, ReadError> {
+        let mut taken = Ok(());
+        let filter = NewFilter::make(&self.restore.runs(), |jobs| {
+            loaders.compute(jobs, &mut |loaders| {
+                self.take_tables(loaders);
+                taken = self.take_keys(loaders);
+            });
+        });
+        taken.map(|()| filter)
+    }
+
     /// A table stands for its keys (G20). Where one cannot be read, its keys are, and all behind them.
-    fn take_tables(&mut self) {
+    fn take_tables(&mut self, loaders: &mut dyn Loaders) {
         let identity = self.identity;
         for keys in &self.part.keys {
             let place = place_of(&identity, keys.location);
@@ -118,13 +129,13 @@ impl Restoring<'_> {
                 chain.push(table);
             }
         }
-        for table in load_each(self.loaders, &chain, load, &mut || ()).into_iter().flatten() {
+        for table in load_each(loaders, &chain, load, &mut || ()).into_iter().flatten() {
             self.restore.table(table);
         }
     }
 
     /// The keys that no table has. The shard takes up one batch while the loaders read the next.
-    fn take_keys(&mut self) -> Result<(), ReadError> {
+    fn take_keys(&mut self, loaders: &mut dyn Loaders) -> Result<(), ReadError> {
         let identity = self.identity;
         let known = self.restore.next_key();
         let wanted: Vec<KeysRecord> =
@@ -141,24 +152,21 @@ impl Restoring<'_> {
         for batch in stretches.chunks(BATCH_STRETCHES).chain([&[][..]]) {
             let mut taken = Ok(());
             let mut take = || taken = read.drain(..).try_for_each(|keys| take_up(&mut self.restore, &keys?));
-            read = load_each(self.loaders, batch, load, &mut take);
+            read = load_each(loaders, batch, load, &mut take);
             taken?;
         }
         Ok(())
     }
+}
 
-    fn finish(self) -> Result<Shard, ReadError> {
-        let Restoring { loaders, identity, part, restore } = self;
-        let shard =
-            restore.finish_by(|jobs| loaders.run(jobs.into_iter().map(as_load).collect(), &mut || ()));
-        let mut shard = shard.map_err(|error| refused(&part.head, error))?;
-        shard.store.warm_up(|place| {
-            let RecordLocation { log, segment, offset, bytes } = location_of(&identity, place);
-            let mut blocks = vec![Block::ZERO; bytes as usize / BLOCK_BYTES];
-            loaders.reader().read(log, segment, offset, &mut blocks).ok().map(|()| blocks.as_bytes().to_vec())
-        });
-        Ok(shard)
-    }
+/// The blocks of each place, if all can be read.
+fn blocks_of(loaders: &mut dyn Loaders, identity: &LogIdentity, places: &[Place]) -> Option<Vec<Vec<u8>>> {
+    let load = |reader: &mut dyn SegmentReader, place: &Place| {
+        let RecordLocation { log, segment, offset, bytes } = location_of(identity, *place);
+        let mut blocks = vec![Block::ZERO; bytes as usize / BLOCK_BYTES];
+        reader.read(log, segment, offset, &mut blocks).ok().map(|()| blocks.as_bytes().to_vec())
+    };
+    load_each(loaders, places, load, &mut || ()).into_iter().collect()
 }
 
 /// Reads records that mostly follow each other in a log.
@@ -196,10 +204,6 @@ fn take_up(restore: &mut ShardRestore, records: &[ReadKeys]) -> Result<(), ReadE
         restore.keys(at.first, at.next, buffer.payload()).map_err(|error| refused(restore.head(), error))?;
     }
     Ok(())
-}
-
-fn as_load(job: Job<'_>) -> Load<'_> {
-    Box::new(|_| job())
 }
 
 fn refused(head: &PartHead, error: RestoreError) -> ReadError {

@@ -77,6 +77,11 @@ impl Entities {
         sum
     }
 
+    /// Whether rows of a checkpoint wait for the disk.
+    pub(crate) fn is_writing_checkpoint(&self) -> bool {
+        self.saving.is_some() && self.runs.sealed() > 0 || self.runs.history.is_writing_checkpoint()
+    }
+
     /// One step of writing history. True if it did something.
     pub(crate) fn write_history(&mut self, disk: &mut Disk) -> bool {
         let Some(sum) = self.runs.write_history(disk) else { return false };

@@ -21,7 +21,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SumDigest;
 
 use super::history_batch::HistoryBatch;
-use super::history_filter::{HistoryFilter, Part, part_of, sections_of};
+use super::history_filter::{HistoryFilter, Part, Room, part_of, sections_of};
 use super::prints::{Print, SECTIONS};
 use super::range::Snapshot;
 use super::row::{Order, Row, Tags, sum_of};
@@ -80,6 +80,30 @@ struct Sorting {
     back: VecDeque<Sorted>,
 }
 
+/// The filter that a start makes for its runs of history. It stands apart, so the shard can take up its keys meanwhile.
+pub struct NewFilter {
+    filter: HistoryFilter,
+    /// It has the rows of so many runs.
+    runs: usize,
+}
+
+impl NewFilter {
+    /// `run_all` runs each of the jobs that it is given, in any order or at once.
+    pub fn make(runs: &Snapshot, run_all: impl FnOnce(Vec<Job<'_>>)) -> NewFilter {
+        let mut filter = HistoryFilter::default();
+        let mut jobs: Vec<Job<'_>> = Vec::new();
+        if !runs.of_history().is_empty() {
+            for (number, part) in filter.parts().iter_mut().enumerate() {
+                jobs.push(Box::new(move || {
+                    *part = filled_part(number, &Batches::default(), runs, Room::Scant)
+                }));
+            }
+        }
+        run_all(jobs);
+        NewFilter { filter, runs: runs.history }
+    }
+}
+
 /// What a step of writing came to.
 pub(super) enum Writing {
     Waits,
@@ -106,24 +130,19 @@ impl History {
         }
     }
 
-    /// A start has taken up these runs. The jobs make the filter, and each of them must run.
-    pub(super) fn restore<'a>(&'a mut self, runs: &'a Snapshot) -> Vec<Job<'a>> {
-        if runs.of_history().is_empty() {
-            return Vec::new();
-        }
+    /// A start has taken up these runs, and has made their filter.
+    pub(super) fn restore(&mut self, new: NewFilter, runs: &Snapshot) {
+        let has_all_rows = !self.is_used() && new.runs == runs.history;
+        assert!(has_all_rows, "G25: the filter of a start lacks rows");
         for run in runs.of_history() {
             self.tags.join(run.shape.tags);
         }
-        let batches = &self.batches;
-        let job = |(number, part): (usize, &'a mut Part)| -> Job<'a> {
-            Box::new(move || *part = filled_part(number, batches, runs))
-        };
-        self.filter.parts().iter_mut().enumerate().map(job).collect()
+        self.filter = new.filter;
     }
 
     #[cold]
     fn refill_filter(&mut self, part: usize, runs: &Snapshot) {
-        self.filter.parts()[part] = filled_part(part, &self.batches, runs);
+        self.filter.parts()[part] = filled_part(part, &self.batches, runs, Room::Ample);
     }
 
     #[inline]
@@ -222,6 +241,11 @@ impl History {
     pub(crate) fn begin_checkpoint(&mut self) {
         self.batches.seal();
         self.of_checkpoint = Some(self.batches.sealed.len());
+    }
+
+    /// Whether a checkpoint is taken that has rows here which are in no run yet.
+    pub(crate) fn is_writing_checkpoint(&self) -> bool {
+        self.of_checkpoint > Some(0)
     }
 
     /// Whether all rows of the checkpoint are in runs.
@@ -360,9 +384,9 @@ impl Batches {
 }
 
 /// The part of the filter with this number, made from all its fingerprints.
-fn filled_part(number: usize, batches: &Batches, runs: &Snapshot) -> Part {
+fn filled_part(number: usize, batches: &Batches, runs: &Snapshot, room: Room) -> Part {
     let count = sections_of(number).map(|section| bits_of(section, batches, runs).count()).sum();
-    let mut part = Part::for_prints(number, count);
+    let mut part = Part::for_prints(number, count, room);
     for section in sections_of(number) {
         for run in runs.of_history() {
             part.fill(section, run.prints.of_section(section).iter().copied());

@@ -15,6 +15,15 @@ use crate::prefetch::prefetch;
 #[derive(Debug, Default)]
 pub(super) struct HistoryFilter(Vec<Part>);
 
+/// How much room a new part gets, beside the fingerprints that it begins with.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Room {
+    /// As much again, about. So a part is seldom made anew.
+    Ample,
+    /// A quarter of that, because a start waits for each page of fresh memory.
+    Scant,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Part {
     cells: Box<[Cell]>,
@@ -76,9 +85,13 @@ impl HistoryFilter {
 
 impl Part {
     /// The part with this number, which is about to get so many fingerprints.
-    pub(super) fn for_prints(number: usize, count: usize) -> Part {
+    pub(super) fn for_prints(number: usize, count: usize, room: Room) -> Part {
         // Each part grows by another factor, from 1.5 to 2.5, so that they do not all fill at the same time.
-        let room = count / 2 + count * number / PARTS + 4 * CELL_ROWS;
+        let ample = count / 2 + count * number / PARTS;
+        let room = match room {
+            Room::Ample => ample + 4 * CELL_ROWS,
+            Room::Scant => ample / 4 + 4 * CELL_ROWS,
+        };
         Part { cells: vec![Cell::default(); (count + room) / CELL_ROWS].into(), room }
     }
 
@@ -105,11 +118,27 @@ impl Part {
 impl Cell {
     #[inline(always)]
     fn of(print: Print) -> Cell {
-        let spread = u64::from(print.bits).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let bit = |number: u32| 1 << (spread >> (58 - 6 * number) & 63);
-        Cell([bit(0) | bit(1) | bit(2), bit(3) | bit(4) | bit(5)])
+        // The top bits have chosen the cell, so the low ones must tell its fingerprints apart.
+        let low = print.bits as usize % WORDS.len();
+        let mixed = print.bits.wrapping_mul(0x9e37_79b9) >> (u32::BITS - WORDS.len().ilog2());
+        Cell([WORDS[low], WORDS[mixed as usize]])
     }
 }
+
+/// Words with three bits each. Two loads from here take half the time that it takes to set six bits.
+static WORDS: [u64; 2048] = {
+    let mut words = [0_u64; 2048];
+    let mut random: u64 = 1;
+    let mut at = 0;
+    while at < words.len() {
+        random = random.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
+        words[at] |= 1 << (random >> 58);
+        if words[at].count_ones() == 3 {
+            at += 1;
+        }
+    }
+    words
+};
 
 #[inline(always)]
 pub(super) fn part_of(print: Print) -> usize {
@@ -134,10 +163,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn g25_the_filter_of_a_start_takes_little_more_than_its_rows_need_and_has_room_in_each_part() {
+        let mut filter = HistoryFilter::default();
+        for (number, part) in filter.parts().iter_mut().enumerate() {
+            *part = Part::for_prints(number, 10_000, Room::Scant);
+            assert!(part.room >= 1000);
+        }
+        assert!(filter.bytes() < 21 * 1000 * PARTS as u64, "{} bytes", filter.bytes());
+    }
+
+    #[test]
     fn g25_a_full_part_has_all_its_fingerprints_and_one_in_a_hundred_others_at_most() {
         let print = |number: u32| Print::of(hash_of_body(&number.to_le_bytes(), 1) / PARTS as u64);
         let mut filter = HistoryFilter::default();
-        filter.parts()[0] = Part::for_prints(0, 20_000);
+        filter.parts()[0] = Part::for_prints(0, 20_000, Room::Ample);
         for Print { section, bits } in (0..20_000).map(print) {
             filter.parts()[0].fill(section, [bits].into_iter());
         }

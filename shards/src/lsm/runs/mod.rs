@@ -40,6 +40,7 @@ use alloc::vec::Vec;
 use assize_wire::ShardId;
 use assize_wire::checkpoint::SumDigest;
 
+pub use history::NewFilter;
 pub use probe::{ProbedRun, probe_run};
 pub(crate) use range::{Amount, Reading, Total, Walk};
 pub use range::{RangeRead, Snapshot};
@@ -50,7 +51,6 @@ pub use sorting::{Sorted, Unsorted};
 
 use crate::Name;
 use crate::grain::Grain;
-use crate::job::Job;
 use crate::lsm::disk::{Disk, Place};
 use crate::state::State;
 use batch::Batch;
@@ -135,9 +135,9 @@ impl Runs {
         full < self.grain.history_bytes && self.history.unwritten_bytes() >= full / 2
     }
 
-    /// A start has pushed the runs of its checkpoint. Each of the jobs must run before anything is looked up.
-    pub(crate) fn end_restoring(&mut self) -> Vec<Job<'_>> {
-        self.history.restore(&self.now)
+    /// A start has pushed the runs of its checkpoint, and has made their filter. Nothing was looked up before.
+    pub(crate) fn take_filter(&mut self, filter: NewFilter) {
+        self.history.restore(filter, &self.now);
     }
 
     /// Announces a call of [`Runs::may_have`].
@@ -262,6 +262,10 @@ impl Runs {
 
     /// One step of a merge that owes rows, or `at_leisure` of any. True if one did something.
     pub(crate) fn merge(&mut self, at_leisure: bool, disk: &mut Disk) -> bool {
+        // A replay grows longer for as long as the checkpoint waits for the disk (G38).
+        if self.history.is_writing_checkpoint() && !self.are_too_many() {
+            return false;
+        }
         let is_urgent: bool = at_leisure || self.are_too_many();
         // The newest are the smallest, and end soonest.
         for at in (0..self.merges.len()).rev() {

@@ -88,7 +88,15 @@ impl Snapshot {
     /// beyond so many bytes.
     pub fn ranges(&self, bytes_max: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
         let room = (bytes_max / BLOCK_BYTES as u64).saturating_sub(self.runs.len() as u64);
-        let pages = self.pages_of_range().min(room).max(self.range_pages.into());
+        self.ranges_of(self.pages_of_range().min(room).max(self.range_pages.into()))
+    }
+
+    /// The same for somebody who reads the pages of a range at once, and has nothing else to do.
+    pub(crate) fn wide_ranges(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
+        self.ranges_of(WIDE_RANGE_STEPS * u64::from(self.range_pages))
+    }
+
+    fn ranges_of(&self, pages: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
         let first: RangeInclusive<u64> = self.range_of(0, pages);
         core::iter::successors(Some(first), move |before| {
             Some(self.range_of(before.end().checked_add(1)?, pages))
@@ -166,6 +174,9 @@ impl Snapshot {
         Ok(())
     }
 }
+
+/// A wide range has the pages of so many steps of a merge: 8 MiB.
+const WIDE_RANGE_STEPS: u64 = 32;
 
 /// So many rows, of so many bytes together.
 #[derive(Clone, Copy, Debug)]

@@ -13,7 +13,7 @@ use super::{DOMAIN, name};
 use crate::budget::Budget;
 use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
-use crate::lsm::runs::{Row, Run, Total, Unsorted};
+use crate::lsm::runs::{NewFilter, Row, Run, Total, Unsorted};
 use crate::state::State;
 use crate::{MemoryPool, Store};
 
@@ -167,14 +167,17 @@ impl Shelved {
                 Run::restore(*run, records.iter().map(|record| record.0).collect(), read).unwrap().unwrap(),
             );
         }
-        entities.runs.end_restoring().into_iter().rev().for_each(|job| job());
+        let filter =
+            NewFilter::make(entities.runs.now(), |jobs| jobs.into_iter().rev().for_each(|job| job()));
+        entities.runs.take_filter(filter);
         entities.restore_count(listed.total.count);
         entities.cache.sum.join(listed.total.sum);
         started
     }
 
     fn warm_up(&mut self) {
-        self.store.warm_up(|place| Some(self.log[place.offset as usize..][..place.bytes as usize].to_vec()));
+        let read = |place: &Place| self.log[place.offset as usize..][..place.bytes as usize].to_vec();
+        self.store.warm_up(|places| Some(places.iter().map(read).collect()));
     }
 
     fn walk(&mut self) -> Model {
@@ -447,6 +450,54 @@ fn g21_g31_only_what_a_start_would_leave_on_the_disk_brings_a_checkpoint_closer(
         [0, 1],
         "the changed one lies in the newest run now"
     );
+}
+
+#[test]
+fn g38_slots_wait_only_while_the_next_checkpoint_is_due_and_the_last_one_has_rows_to_write() {
+    let due = u64::from(Grain::USUAL.checkpoint_work);
+    for is_history in [true, false] {
+        let mut shelved = Shelved::new(grain(1 << 20, u64::MAX));
+        shelved.store.entities.create(&name(1), &[1], is_history, shelved.slot);
+        shelved.store.entities.cache.counts.held_work += due;
+        assert!(!shelved.store.must_wait(true), "the slot that begins a checkpoint must come");
+
+        shelved.store.note_checkpoint();
+        let count = shelved.begin_checkpoint();
+        while shelved.store.step_rows(false, None, 0, &mut Vec::new()).is_some_and(|step| step.is_ok()) {}
+        shelved.store.entities.cache.counts.held_work += due - 1;
+        assert!(!shelved.store.must_wait(true));
+        shelved.store.entities.cache.counts.held_work += 1;
+        assert!(shelved.store.must_wait(true));
+
+        shelved.tend();
+        assert!(!shelved.store.must_wait(true), "its own writes end the wait");
+        assert_eq!(shelved.end_checkpoint(count).runs.len(), 1);
+    }
+}
+
+#[test]
+fn g38_a_merge_stands_back_for_the_history_of_a_checkpoint() {
+    let mut shelved = Shelved::new(grain(1 << 20, u64::MAX));
+    for id in 0..60 {
+        shelved.put(id, Some(&[1; 9]));
+        if id % 30 == 29 {
+            let count = shelved.begin_checkpoint();
+            while shelved.store.step_rows(false, None, 0, &mut Vec::new()).is_some() {
+                shelved.tend_once();
+            }
+            shelved.end_checkpoint(count);
+        }
+    }
+    assert!(shelved.store.counts().is_merging);
+
+    shelved.put(60, Some(&[1; 9]));
+    let count = shelved.begin_checkpoint();
+    shelved.serve();
+    let Store { entities, disk, .. } = &mut shelved.store;
+    assert!(!entities.runs.merge(true, disk) && disk.reads.is_empty());
+    shelved.end_checkpoint(count);
+    assert!(shelved.store.counts().merges > 0, "it goes on once those rows are written");
+    shelved.check();
 }
 
 #[test]
