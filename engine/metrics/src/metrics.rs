@@ -461,7 +461,7 @@ pub const METRICS: &[Metric] = &[
         "assize_shard_memory_waits_total",
         BY_SHARD,
         Value::Shard(|shard| shard.waits),
-        "Times that a slot waited until a shard had made room in memory",
+        "Times that a slot waited until a shard had made room in memory, or had written the rows of a late checkpoint",
     ),
     gauge(
         "assize_shard_runs",
