@@ -189,6 +189,9 @@ pub(crate) const FLAG_DOUBLED_MAX: u32 = 20;
 /// long, in nanoseconds.
 pub(crate) const WISH_PUT_OFF_NS: u64 = 30_000_000_000;
 
+/// Otherwise it waits only for a peer that still takes the checkpoint before it, and for this long at most.
+pub(crate) const WISH_AWAITS_TAKING_NS: u64 = 1_000_000_000;
+
 /// A core that refuses events for want of room says so to the control core this often at most, in nanoseconds: each
 /// time a checkpoint is taken for it.
 pub(crate) const SHORT_OF_ROOM_NS: u64 = 5_000_000_000;

@@ -34,7 +34,9 @@ pub(crate) use reports::Say;
 pub(crate) use taking_over::TakeOver;
 
 use super::superblock::Change;
-use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF, WISH_PUT_OFF_NS};
+use crate::limits::{
+    CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF, WISH_AWAITS_TAKING_NS, WISH_PUT_OFF_NS,
+};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::notices::{CheckpointEnd, CheckpointFailure};
 use fit::SpaceForAll;
@@ -77,6 +79,8 @@ pub(crate) struct Coordinator {
     stage: Stage,
     /// The active checkpoint, as it is offered to peers.
     active: Option<CheckpointRef>,
+    /// The slot of the one that was active before it in this start, or else zero.
+    active_before: Slot,
     offers: Offers,
     /// Told through this slot.
     chosen: Slot,
@@ -164,6 +168,7 @@ impl Coordinator {
             flagged: None,
             stage: Stage::None,
             active,
+            active_before: Slot::ZERO,
             chosen: active.map_or(Slot::ZERO, |active| active.slot),
             reports,
             connected: BTreeSet::new(),
@@ -230,12 +235,23 @@ impl Coordinator {
     /// A shard asks for a checkpoint (G21). True if one is to be taken. A peer that is behind needs the log below it.
     /// Only where that cannot be kept does the peer get some time: twice as much each time (G39).
     pub(crate) fn handle_wish(&mut self, now_ns: u64) -> bool {
-        let until: u64 = *self.wished_at.get_or_insert(now_ns)
-            + (WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX));
-        let is_put_off: bool = self.is_log_tight && self.is_peer_behind() && now_ns < until;
+        let is_put_off: bool = now_ns < *self.wished_at.get_or_insert(now_ns) + self.wish_put_off_ns();
         let is_granted: bool = self.flagged.is_none() && self.has_space() && !is_put_off;
         self.short_of_room |= is_granted;
         is_granted
+    }
+
+    fn wish_put_off_ns(&self) -> u64 {
+        // A peer that still takes the active checkpoint would skip the next one. Then it could not rebuild the others.
+        let is_taking = |peer: &ReplicaId| {
+            self.offers.is_behind(*peer, self.active_slot())
+                && !self.offers.is_behind(*peer, self.active_before)
+        };
+        match self.is_peer_behind() {
+            true if self.is_log_tight => WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX),
+            true if self.connected.iter().any(is_taking) => WISH_AWAITS_TAKING_NS,
+            _ => 0,
+        }
     }
 
     /// A slot is accepted here and takes this many bytes of the logs. A flag in it is the next checkpoint's, if it is

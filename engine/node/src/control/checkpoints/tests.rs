@@ -175,6 +175,18 @@ fn g39_a_checkpoint_that_bounds_a_replay_waits_for_a_peer_only_once_the_log_coul
     assert_eq!(wish(&mut coordinator, 44, true), (0, SLOT));
 }
 
+#[test]
+fn g39_a_checkpoint_waits_a_moment_for_a_peer_that_still_takes_the_one_before() {
+    for (taken, waited) in [(3, 0), (5, 1), (SLOT.0, 0)] {
+        let mut coordinator = coordinator(2);
+        coordinator.active_before = Slot(5);
+        coordinator.handle_connected(ReplicaId(1));
+        let told = CheckpointTold { slot: Slot(taken), digest: Some(A), active: Some(offer(Slot(1))) };
+        coordinator.handle_told(ReplicaId(1), told);
+        assert_eq!(wish(&mut coordinator, 10, true).0, waited, "it has taken the one after slot {taken}");
+    }
+}
+
 /// Cores that are told of the same peer again begin anew what is not complete, so they are not, for as long
 /// as it takes, unless the peer was away or has it no more.
 #[test]
