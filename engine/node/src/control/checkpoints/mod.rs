@@ -242,10 +242,12 @@ impl Coordinator {
     }
 
     fn wish_put_off_ns(&self) -> u64 {
-        // A peer that still takes the active checkpoint would skip the next one. Then it could not rebuild the others.
+        // A peer that still takes a checkpoint would skip the next one. Then it could not rebuild the others. One that
+        // has said nothing of the last two is far behind, and needs longer than a moment.
+        let slots = [self.active_before, self.active_slot()];
         let is_taking = |peer: &ReplicaId| {
             self.offers.is_behind(*peer, self.active_slot())
-                && !self.offers.is_behind(*peer, self.active_before)
+                && slots.iter().any(|slot| *slot == Slot::ZERO || self.reports.of(*peer, *slot).is_some())
         };
         match self.is_peer_behind() {
             true if self.is_log_tight => WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX),

@@ -185,6 +185,12 @@ fn g39_a_checkpoint_waits_a_moment_for_a_peer_that_still_takes_the_one_before() 
         coordinator.handle_told(ReplicaId(1), told);
         assert_eq!(wish(&mut coordinator, 10, true).0, waited, "it has taken the one after slot {taken}");
     }
+    let mut coordinator = coordinator(2);
+    coordinator.active_before = Slot(5);
+    coordinator.handle_connected(ReplicaId(1));
+    let skipped = CheckpointTold { slot: SLOT, digest: None, active: Some(offer(Slot(1))) };
+    coordinator.handle_told(ReplicaId(1), skipped);
+    assert_eq!(wish(&mut coordinator, 10, true).0, 1, "it has skipped the active one for an earlier one");
 }
 
 /// Cores that are told of the same peer again begin anew what is not complete, so they are not, for as long
