@@ -185,12 +185,8 @@ pub(crate) const FLAG_PUT_OFF: u64 = 3;
 /// So often at most that is doubled, one checkpoint after the other: the room of the log is the bound that counts.
 pub(crate) const FLAG_DOUBLED_MAX: u32 = 20;
 
-/// While a peer is behind and the log cannot be kept for it, a checkpoint that a shard asks for is put off for this
-/// long, in nanoseconds.
+/// While a peer is behind, a checkpoint that a shard asks for is put off for this long, in nanoseconds.
 pub(crate) const WISH_PUT_OFF_NS: u64 = 30_000_000_000;
-
-/// Otherwise it waits only for a peer that still takes the checkpoint before it, and for this long at most.
-pub(crate) const WISH_AWAITS_TAKING_NS: u64 = 1_000_000_000;
 
 /// A core that refuses events for want of room says so to the control core this often at most, in nanoseconds: each
 /// time a checkpoint is taken for it.

@@ -102,7 +102,6 @@ impl Coordinator {
         self.entities = entities;
         let keys = active.heads.iter().map(|head| head.keys_next - head.keys_from).sum();
         let end = CheckpointEnd { slot: active.slot, result: Ok((entities, keys)) };
-        self.active_before = self.active_slot();
         self.active = Some(at);
         self.space.handle_active(active.log_from);
         // What is below it is gone from this log from now on.

@@ -8,7 +8,6 @@
 //! * for a while that doubles each time, if too few peers could take theirs. One that has space again says so.
 
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::vec::Vec;
 
 use assize_wire::{ReplicaId, ReplicaSet, Slot};
 
@@ -68,7 +67,7 @@ impl SpaceForAll {
         (self.unreported, self.put_off_until) = (0, 0);
     }
 
-    /// A peer is not heard any more, or lags. What it has by now is not below the last checkpoint here, as a rule.
+    /// A peer is not heard any more. What it has by now is not below the last checkpoint here, as a rule.
     pub(super) fn handle_away(&mut self, peer: ReplicaId) {
         self.away.entry(peer).or_insert(self.log_from);
     }
@@ -115,7 +114,6 @@ impl Coordinator {
             self.short_of_room |= is_last;
             return is_last;
         };
-        let behind: Vec<ReplicaId> = self.offers.behind(self.active_slot()).collect();
         let Stage::Taken(gathering) = &mut self.stage else { return false };
         if gathering.slot != slot {
             return false;
@@ -125,9 +123,6 @@ impl Coordinator {
         gathering.roomy &= roomy;
         if gathering.told_space == self.space.cores {
             let has = gathering.has_space;
-            self.is_log_tight = !gathering.roomy || self.is_log_tight && !behind.is_empty();
-            // The checkpoint has not waited for them, so the log must (G39).
-            behind.into_iter().for_each(|peer| self.space.handle_away(peer));
             gathering.log_from = self.space.keep(slot, gathering.roomy);
             self.space.lacking = if has { 0 } else { self.space.cores };
             self.space.answers.push_back((slot, has, gathering.log_from));

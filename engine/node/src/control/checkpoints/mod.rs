@@ -34,9 +34,7 @@ pub(crate) use reports::Say;
 pub(crate) use taking_over::TakeOver;
 
 use super::superblock::Change;
-use crate::limits::{
-    CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF, WISH_AWAITS_TAKING_NS, WISH_PUT_OFF_NS,
-};
+use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF, WISH_PUT_OFF_NS};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::notices::{CheckpointEnd, CheckpointFailure};
 use fit::SpaceForAll;
@@ -65,10 +63,8 @@ pub(crate) struct Coordinator {
     replica: ReplicaId,
     /// Log bytes since the last slot that was flagged.
     bytes: u64,
-    /// Flags that were put off one after the other while a peer was behind.
+    /// Slots flagged one after the other while a peer was behind.
     flagged_behind: u32,
-    /// A checkpoint has found the log too full to keep any of it for a peer, and some peer has been behind ever since.
-    is_log_tight: bool,
     /// A core has no room for more events.
     short_of_room: bool,
     /// Since when a shard asks for a checkpoint.
@@ -79,8 +75,6 @@ pub(crate) struct Coordinator {
     stage: Stage,
     /// The active checkpoint, as it is offered to peers.
     active: Option<CheckpointRef>,
-    /// The slot of the one that was active before it in this start, or else zero.
-    active_before: Slot,
     offers: Offers,
     /// Told through this slot.
     chosen: Slot,
@@ -161,14 +155,12 @@ impl Coordinator {
             replica,
             bytes: 0,
             flagged_behind: 0,
-            is_log_tight: false,
             short_of_room: false,
             wished_at: None,
             space: SpaceForAll::new(cores, active.map_or(Slot::ZERO, |active| active.slot)),
             flagged: None,
             stage: Stage::None,
             active,
-            active_before: Slot::ZERO,
             chosen: active.map_or(Slot::ZERO, |active| active.slot),
             reports,
             connected: BTreeSet::new(),
@@ -232,28 +224,15 @@ impl Coordinator {
         self.short_of_room = true;
     }
 
-    /// A shard asks for a checkpoint (G21). True if one is to be taken. A peer that is behind needs the log below it.
-    /// Only where that cannot be kept does the peer get some time: twice as much each time (G39).
+    /// A shard asks for a checkpoint (G21). True if one is to be taken. A peer that is behind needs the log that it
+    /// would give up, so that gets some time: twice as much each time.
     pub(crate) fn handle_wish(&mut self, now_ns: u64) -> bool {
-        let is_put_off: bool = now_ns < *self.wished_at.get_or_insert(now_ns) + self.wish_put_off_ns();
-        let is_granted: bool = self.flagged.is_none() && self.has_space() && !is_put_off;
+        let until: u64 = *self.wished_at.get_or_insert(now_ns)
+            + (WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX));
+        let is_granted: bool =
+            self.flagged.is_none() && self.has_space() && (now_ns >= until || !self.is_peer_behind());
         self.short_of_room |= is_granted;
         is_granted
-    }
-
-    fn wish_put_off_ns(&self) -> u64 {
-        // A peer that still takes a checkpoint would skip the next one. Then it could not rebuild the others. One that
-        // has said nothing of the last two is far behind, and needs longer than a moment.
-        let slots = [self.active_before, self.active_slot()];
-        let is_taking = |peer: &ReplicaId| {
-            self.offers.is_behind(*peer, self.active_slot())
-                && slots.iter().any(|slot| *slot == Slot::ZERO || self.reports.of(*peer, *slot).is_some())
-        };
-        match self.is_peer_behind() {
-            true if self.is_log_tight => WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX),
-            true if self.connected.iter().any(is_taking) => WISH_AWAITS_TAKING_NS,
-            _ => 0,
-        }
     }
 
     /// A slot is accepted here and takes this many bytes of the logs. A flag in it is the next checkpoint's, if it is
@@ -261,10 +240,7 @@ impl Coordinator {
     pub(crate) fn handle_formed(&mut self, slot: Slot, bytes: u64, flagged: bool) {
         self.bytes += bytes;
         if flagged {
-            let was_put_off =
-                self.is_log_tight || self.bytes >= distance(self.checkpoint_bytes, self.entities);
-            self.flagged_behind =
-                if self.is_peer_behind() { self.flagged_behind + u32::from(was_put_off) } else { 0 };
+            self.flagged_behind = if self.is_peer_behind() { self.flagged_behind + 1 } else { 0 };
             self.flagged = Some(slot);
             self.bytes = 0;
             (self.short_of_room, self.wished_at) = (false, None);

@@ -68,20 +68,12 @@ impl Offers {
         self.taken.insert(peer, slot);
     }
 
-    /// The peers that are there, or were until just now, have a checkpoint and did not take the active one, after
-    /// this slot, themselves: each is taking one over, or starts again from one, and its log begins there.
-    pub(super) fn behind(&self, active: Slot) -> impl Iterator<Item = ReplicaId> {
+    /// Whether a peer that is there, or was until just now, has a checkpoint and did not take the active one, after
+    /// this slot, itself: it is taking one over, or starts again from one, and its log begins there.
+    pub(super) fn is_any_behind(&self, active: Slot) -> bool {
         let there = self.offers.iter().filter(|(_, offer)| offer.is_some()).map(|(peer, _)| peer);
         let left = self.left.iter().filter(|(_, until)| self.now < **until).map(|(peer, _)| peer);
-        there
-            .chain(left)
-            .copied()
-            .filter(move |peer| self.taken.get(peer).is_none_or(|taken| *taken < active))
-    }
-
-    /// Whether there is such a peer.
-    pub(super) fn is_any_behind(&self, active: Slot) -> bool {
-        self.behind(active).next().is_some()
+        there.chain(left).any(|peer| self.taken.get(peer).is_none_or(|taken| *taken < active))
     }
 
     /// Whether a peer has not taken the checkpoint after this slot itself.

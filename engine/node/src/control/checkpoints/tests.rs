@@ -145,54 +145,6 @@ fn e4_the_log_is_kept_for_a_peer_that_is_back_until_it_takes_a_checkpoint() {
     assert_eq!(log_from(&mut coordinator, Slot(12)), Some(Slot(12)));
 }
 
-/// A shard asks for a checkpoint each second, until one is taken after this slot. Returns the seconds that it has
-/// waited, and the slot above which the log is kept.
-fn wish(coordinator: &mut Coordinator, slot: u64, roomy: bool) -> (u64, Slot) {
-    let waited = (0..).find(|seconds| coordinator.handle_wish(seconds * 1_000_000_000)).unwrap();
-    coordinator.handle_formed(Slot(slot), 1, true);
-    assert!(coordinator.handle_chosen(Slot(slot), true, StreamTime(4), Hash([4; 32]), Ballot::NONE));
-    coordinator.handle_space(SpaceFound { slot: Some(Slot(slot)), has: true, roomy });
-    coordinator.stage = Stage::None;
-    (waited, coordinator.poll_space().unwrap().2)
-}
-
-#[test]
-fn g39_a_checkpoint_that_bounds_a_replay_waits_for_a_peer_only_once_the_log_could_not_be_kept() {
-    let (mut coordinator, peer) = (coordinator(2), ReplicaId(1));
-    coordinator.handle_told(peer, CheckpointTold { slot: SLOT, digest: None, active: Some(offer(SLOT)) });
-    for slot in 10..40 {
-        assert_eq!(wish(&mut coordinator, slot, true), (0, SLOT));
-    }
-    assert_eq!(wish(&mut coordinator, 40, false), (0, Slot(40)));
-    assert_eq!(wish(&mut coordinator, 41, true), (30, SLOT), "the log is kept for it again");
-    assert_eq!(wish(&mut coordinator, 42, true), (60, SLOT));
-
-    coordinator
-        .handle_told(peer, CheckpointTold { slot: Slot(42), digest: Some(A), active: Some(offer(SLOT)) });
-    assert_eq!(wish(&mut coordinator, 43, true), (0, Slot(43)));
-    coordinator
-        .handle_told(ReplicaId(2), CheckpointTold { slot: SLOT, digest: None, active: Some(offer(SLOT)) });
-    assert_eq!(wish(&mut coordinator, 44, true), (0, SLOT));
-}
-
-#[test]
-fn g39_a_checkpoint_waits_a_moment_for_a_peer_that_still_takes_the_one_before() {
-    for (taken, waited) in [(3, 0), (5, 1), (SLOT.0, 0)] {
-        let mut coordinator = coordinator(2);
-        coordinator.active_before = Slot(5);
-        coordinator.handle_connected(ReplicaId(1));
-        let told = CheckpointTold { slot: Slot(taken), digest: Some(A), active: Some(offer(Slot(1))) };
-        coordinator.handle_told(ReplicaId(1), told);
-        assert_eq!(wish(&mut coordinator, 10, true).0, waited, "it has taken the one after slot {taken}");
-    }
-    let mut coordinator = coordinator(2);
-    coordinator.active_before = Slot(5);
-    coordinator.handle_connected(ReplicaId(1));
-    let skipped = CheckpointTold { slot: SLOT, digest: None, active: Some(offer(Slot(1))) };
-    coordinator.handle_told(ReplicaId(1), skipped);
-    assert_eq!(wish(&mut coordinator, 10, true).0, 1, "it has skipped the active one for an earlier one");
-}
-
 /// Cores that are told of the same peer again begin anew what is not complete, so they are not, for as long
 /// as it takes, unless the peer was away or has it no more.
 #[test]
