@@ -1,7 +1,7 @@
 //! What a Docket says of itself.
 
 use assize_wire::peer::Unfit;
-use assize_wire::{Ballot, ReplicaId, ReplicaSet};
+use assize_wire::{Ballot, ReplicaId, ReplicaSet, Slot};
 
 use crate::chain::LogTip;
 use crate::docket::{Docket, Readiness, Role, State};
@@ -58,6 +58,12 @@ impl Docket {
             chosen: self.chosen,
             published: self.published,
         }
+    }
+
+    /// Whether this slot, which is not published yet, is chosen and asks for a checkpoint.
+    #[must_use]
+    pub fn is_chosen_with_flag(&self, slot: Slot) -> bool {
+        slot <= self.chosen && self.chain.get(slot).is_some_and(|held| held.ordered.manifest.checkpoint)
     }
 
     /// Whether nothing is under way here: no offer waits, nothing is being written, everything chosen is published.

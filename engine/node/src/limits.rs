@@ -185,8 +185,9 @@ pub(crate) const FLAG_PUT_OFF: u64 = 3;
 /// So often at most that is doubled, one checkpoint after the other: the room of the log is the bound that counts.
 pub(crate) const FLAG_DOUBLED_MAX: u32 = 20;
 
-/// While a peer is behind, a checkpoint that a shard asks for is put off for this long, in nanoseconds.
-pub(crate) const WISH_PUT_OFF_NS: u64 = 30_000_000_000;
+/// A flagged slot waits this long at most for the checkpoint before it, in nanoseconds (E18). The replica stays ready
+/// meanwhile (R6).
+pub(crate) const CHECKPOINT_AWAITED_NS: u64 = 5_000_000_000;
 
 /// A core that refuses events for want of room says so to the control core this often at most, in nanoseconds: each
 /// time a checkpoint is taken for it.

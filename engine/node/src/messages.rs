@@ -161,6 +161,8 @@ pub enum CoreMessage {
         /// The log above this slot is kept when it is active.
         log_from: Slot,
     },
+    /// From the control core: the next flagged slot waits for the checkpoint after this one (E18).
+    CheckpointAwaited(Slot),
     /// From the control core: a checkpoint is active; what it makes superfluous may go.
     CheckpointActive(ActiveCheckpoint),
     /// From the control core: this peer's checkpoint is to be taken over.

@@ -36,12 +36,10 @@ pub(crate) fn mark_unreadable(file: &ConfigFile, has: Speaks) -> bool {
     let may = |superblock: &Superblock| {
         let has_peers =
             |agreed: Agreed| !agreed.members(superblock.list.as_deref()).is_sole_voter(superblock.replica);
-        let is_of_disk =
-            |it: Quarantine| it.ends_by_take_over() && !it.is_rebuild() && it != Quarantine::UNREADABLE;
         Agreed::decode_for(has, &superblock.parameters).is_ok_and(has_peers)
             && !superblock.guards
             && lock_of(&superblock.parameters) >= EngineVersion::V8
-            && superblock.quarantine.is_none_or(is_of_disk)
+            && superblock.quarantine.is_none_or(|quarantine| quarantine.is_of_disk())
     };
     super::superblock_in(&file.config.data_directory).is_some_and(|superblock| may(&superblock))
         && change(file, has, |superblock, _| Ok(superblock.quarantine.replace(Quarantine::UNREADABLE)))

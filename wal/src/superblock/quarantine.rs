@@ -99,6 +99,12 @@ impl Quarantine {
         self.is_rebuild() || self.kind == QuarantineKind::Damage && self.expected == ON_DISK
     }
 
+    /// Whether a replica that was running has met a bad block. Nothing puts in doubt what it has computed (E19).
+    #[must_use]
+    pub fn is_of_disk(&self) -> bool {
+        self.ends_by_take_over() && !self.is_rebuild() && *self != Quarantine::UNREADABLE
+    }
+
     /// Whether the log is in question and not the machine: then the disk must stay as it is (N13).
     #[must_use]
     pub fn keeps_disk(&self) -> bool {

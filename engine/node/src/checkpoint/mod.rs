@@ -15,7 +15,7 @@
 //! | `state_transfer.rs` | the core's part of both |
 //! | `founding.rs` | one that is no replica's work, written to an empty device for a replica to begin from |
 //!
-//! Nothing waits for a checkpoint, so a turn of the core takes its steps after everything else.
+//! A slot seldom waits for a checkpoint, so a turn of the core takes its steps after everything else.
 
 mod export;
 mod founding;
@@ -78,6 +78,8 @@ pub(crate) struct Checkpoints {
     space_again: Option<u64>,
     /// The last one of which nothing is to be written. The control core may say so before this core is at its slot.
     called_off: Option<Slot>,
+    /// The last one for which a flagged slot has waited (E18). That, too, may be said early.
+    awaited: Option<Slot>,
 }
 
 /// What recovery left of checkpoints for one core.
@@ -166,6 +168,7 @@ impl Checkpoints {
             pace: Pace::default(),
             space_again: None,
             called_off: None,
+            awaited: None,
         }
     }
 
@@ -315,12 +318,23 @@ impl Checkpoints {
         }
         let reads = !shards.iter().any(Shard::is_taking_checkpoint);
         self.pace.note_replay(shards.iter().map(|shard| shard.store.replay_hundredths()).max().unwrap_or(0));
-        let urgent: u64 = if shards.iter().any(Shard::waits_for_room) { pace::URGENT_STEPS } else { 0 };
+        let urgent: u64 = if self.is_urgent(shards) { pace::URGENT_STEPS } else { 0 };
         for _ in 0..self.pace.steps(executed, reads, busy, now).max(urgent) {
             if !self.step_part(shards, storage) {
                 break;
             }
         }
+    }
+
+    /// The next flagged slot waits for the checkpoint after this one.
+    pub(crate) fn handle_awaited(&mut self, slot: Slot) {
+        self.awaited = Some(slot);
+    }
+
+    /// Whether a slot waits for the checkpoint that is being taken (G4, E18).
+    fn is_urgent(&self, shards: &[Shard]) -> bool {
+        shards.iter().any(Shard::waits_for_room)
+            || self.taking.as_ref().is_some_and(|taking| self.awaited == Some(taking.slot))
     }
 
     /// One step of one of the shards' parts. True if there may be another one at once.
@@ -365,7 +379,7 @@ impl Checkpoints {
         let failed = taking.failed.is_some();
         parts
             .any(|(part, shard)| part.is_due(shard, failed, &storage.parts, &storage.keys))
-            .then(|| if shards.iter().any(Shard::waits_for_room) { 0 } else { self.pace.next_due() })
+            .then(|| if self.is_urgent(shards) { 0 } else { self.pace.next_due() })
     }
 }
 

@@ -207,7 +207,7 @@ impl Control {
             }
             ToControl::ShortOfRoom { disk_full } => self.take_short_of_room(disk_full, at, out),
             ToControl::CheckpointWanted => {
-                if at.quarantine.is_none() && self.coordinator.handle_wish(at.now.monotonic_ns) {
+                if at.quarantine.is_none() && self.coordinator.handle_wish() {
                     self.ask_for_checkpoint(at, out);
                 }
             }
@@ -215,7 +215,7 @@ impl Control {
                 self.leadership.election.handle_working(now);
                 self.readiness.handle_working(&self.docket, at);
                 if is_own {
-                    self.coordinator.handle_working();
+                    self.coordinator.handle_working(now);
                 }
             }
             ToControl::TimeWanted => {
@@ -486,7 +486,7 @@ impl Control {
         let has_looked = membership.step(&view, out);
         // Only a checkpoint's flag can form a slot that orders nothing.
         if has_looked && membership.survey.is_idle_beside_doubt(&view) {
-            self.coordinator.handle_wish(at.now.monotonic_ns);
+            self.coordinator.handle_wish();
         }
         has_looked
     }
@@ -610,7 +610,7 @@ impl Control {
         self.superblock.write(Change::Quarantine(quarantine));
         self.coordinator.handle_quarantine();
         if quarantine.ends_by_take_over() {
-            self.coordinator.begin_rebuilding();
+            self.coordinator.begin_rebuilding(quarantine);
         }
         // Before they hear that this replica leads no more: nobody is to be answered.
         out.send_all(at, || CoreMessage::Quarantined(quarantine));

@@ -12,6 +12,7 @@ use super::Control;
 use super::checkpoints::{Say, TakeOver};
 use super::effects::log_bytes;
 use super::replay::Brought;
+use crate::limits::CHECKPOINT_AWAITED_NS;
 use crate::messages::{CoreMessage, Resumption};
 use crate::notices::{Notice, RejoinNotice};
 use crate::outbox::{Outbox, To};
@@ -35,6 +36,10 @@ pub(crate) struct Told {
     pub(super) clock_ahead_ns: i64,
     /// When an operator heard that a peer's log does not reach back to what is missing here.
     pub(super) checkpoint_needed: Option<u64>,
+    /// The last checkpoint for which a flagged slot has waited (E18).
+    awaited: Slot,
+    /// From this time on none waits for it any more.
+    awaited_until: u64,
     /// How far this replica was in rejoining (R3).
     pub(crate) rejoin: Option<RejoinStatus>,
 }
@@ -51,6 +56,8 @@ impl Told {
             ready: false,
             clock_ahead_ns: 0,
             checkpoint_needed: None,
+            awaited: Slot::ZERO,
+            awaited_until: 0,
             rejoin: None,
         }
     }
@@ -94,7 +101,7 @@ impl Control {
         let mut any = false;
         loop {
             let next = self.told.chosen.slot.next();
-            if !self.replay.is_ready(next) || !self.logic.is_complete() {
+            if !self.replay.is_ready(next) || !self.logic.is_complete() || self.holds_back(next, at, out) {
                 break;
             }
             let Some(ordered) = self.loading.poll_slot(self.logic.in_force(), || self.docket.poll_chosen())
@@ -134,6 +141,29 @@ impl Control {
             out.send_all(at, || CoreMessage::Release { below });
         }
         any
+    }
+
+    /// Whether this slot is flagged, and waits for the checkpoint before it (E18). The cores then hurry with that one.
+    fn holds_back(&mut self, slot: Slot, at: &Standing, out: &mut Outbox) -> bool {
+        let Some(awaited) = self.coordinator.awaited_by(slot) else { return false };
+        if at.stopping || at.members.is_alone() || !self.docket.is_chosen_with_flag(slot) {
+            return false;
+        }
+        let now: u64 = at.now.monotonic_ns;
+        if self.told.awaited != awaited {
+            self.told.awaited = awaited;
+            self.told.awaited_until = now + CHECKPOINT_AWAITED_NS;
+            out.send_all(at, || CoreMessage::CheckpointAwaited(awaited));
+        }
+        // This needs no deadline of its own, since heartbeats or election timeouts come more often.
+        if now >= self.told.awaited_until {
+            return false;
+        }
+        if self.docket.watermarks().published.next() == slot {
+            // It stands still for its own disk alone, and is not stranded.
+            self.coordinator.handle_working(now);
+        }
+        true
     }
 
     /// The next ballot below which stripes that no slot names may go.

@@ -96,7 +96,8 @@ impl Execution {
         at: &Standing,
         out: &mut Outbox,
     ) {
-        if at.quarantine.is_some() {
+        // E19: a peer that lags needs them to reach the checkpoint from which this replica is to be rebuilt.
+        if at.quarantine.is_some_and(|quarantine| !quarantine.is_of_disk()) {
             return;
         }
         let seat = self.seat_of(shard);
@@ -106,7 +107,9 @@ impl Execution {
         for slot in (first.0..=through.0).map(Slot) {
             if slot <= published {
                 self.old_digests[seat].ask(from, slot, Question { found: None, tell: true });
-            } else if let Some(digest) = self.shards[seat].clerk().own_digest(slot) {
+            } else if let Some(digest) = self.shards[seat].clerk().own_digest(slot)
+                && at.quarantine.is_none()
+            {
                 copies.push((slot, digest));
             }
         }

@@ -1,14 +1,14 @@
-//! A cluster that is old and busy heals by itself (E1 to E17): slow disks, damage on all replicas, leaps of a clock.
+//! A cluster that is old and busy heals by itself (E1 to E19): slow disks, damage on all replicas, leaps of a clock.
 //!
 //! Each case panics when a checker finds something.
 
-use assize_node::LogIds;
+use assize_node::{Core, LogIds};
 use assize_shards::{Budget, Grain};
 use assize_wal::follow::read_record;
 use assize_wal::memory::Random;
 use assize_wal::recovery::{Peers, ScannedRecord, scan_log};
 use assize_wal::{Entry, RecordLocation};
-use assize_wire::EngineVersion;
+use assize_wire::{CoreId, EngineVersion, Slot};
 
 use super::options::ClusterOptions;
 use super::world::ClusterWorld;
@@ -154,7 +154,76 @@ impl ClusterWorld {
     pub fn runs_lost_on_two(seed: u64) -> ClusterWorld {
         let mut world = ClusterWorld::aged(old_shape(), seed);
         world.pass(SECOND_NS);
-        for replica in &mut world.cluster.replicas[..2] {
+        world.lose_runs_of_two();
+        world.await_both_rebuilt();
+        world
+    }
+
+    /// E18: the same after replica 2 has taken longer for each checkpoint than the others from one to the next.
+    #[must_use]
+    pub fn runs_lost_beside_a_slow_replica(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(Shape { checkpoint_bytes: 60 << 10, ..old_shape() }, seed);
+        let checkpoints = world.cluster.replicas[0].seen.checkpoints + 3;
+        world.with_slow_reads(&[2], SECOND_NS / 400, "more checkpoints", |world| {
+            world.cluster.replicas[0].seen.checkpoints >= checkpoints
+        });
+        world.pass(SECOND_NS);
+        let [first, _, slow] = [0, 1, 2].map(|at| world.cluster.replicas[at].checkpoint_slot());
+        hold!("healing", slow == first, "E18: it has the checkpoint after slot {slow}, and not {first}");
+        world.lose_runs_of_two();
+        world.await_both_rebuilt();
+        world
+    }
+
+    /// E19: the same while replica 2 is down, and has missed a checkpoint.
+    #[must_use]
+    pub fn runs_lost_beside_an_absent_replica(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        world.down(2, Down::Power);
+        let missed = world.cluster.replicas[0].watermarks().formed;
+        world.run_until_acting("another checkpoint", 400_000, |world| {
+            let is_newer = |core: &Core| core.control_gauges().is_some_and(|it| it.checkpoint > missed);
+            world.cluster.replicas[..2].iter().all(|replica| replica.cores.iter().any(is_newer))
+        });
+        world.lose_runs_of_two();
+        world.await_a_quarantine();
+        world.start(2);
+        world.await_both_rebuilt();
+        world
+    }
+
+    /// E18, E19: the same after the disk of replica 2 has hung through several checkpoints. An operator restarts it.
+    /// True if its checkpoint was older than that of replica 0 by then.
+    #[must_use]
+    pub fn runs_lost_beside_a_replica_that_has_skipped(seed: u64) -> bool {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        let checkpoints = world.cluster.replicas[0].seen.checkpoints + 3;
+        let disk = &mut world.cluster.replicas[2].disk;
+        disk.habits.slow_log = Some(LogIds::of(CoreId(0)).parts);
+        disk.stuck_log = disk.habits.slow_log;
+        world.run_until_acting("more checkpoints", 400_000, |world| {
+            world.cluster.replicas[0].seen.checkpoints >= checkpoints
+        });
+        world.finish();
+        world.lose_runs_of_two();
+        world.await_a_quarantine();
+        world.cluster.replicas[2].disk.stuck_log = None;
+        world.pass(SECOND_NS);
+        let [first, _, whole] = [0, 1, 2].map(|at| world.cluster.replicas[at].checkpoint_slot());
+        world.bounce(2);
+        world.await_both_rebuilt();
+        whole < first
+    }
+
+    fn await_a_quarantine(&mut self) {
+        self.run_until_acting("the damage is met", 400_000, |world| {
+            world.cluster.replicas.iter().any(|replica| replica.quarantined.is_some())
+        });
+        self.pass(SECOND_NS);
+    }
+
+    fn lose_runs_of_two(&mut self) {
+        for replica in &mut self.cluster.replicas[..2] {
             // A merge may have replaced all runs of the checkpoint, and then nobody would read those.
             for record in replica
                 .old_records(true)
@@ -165,14 +234,16 @@ impl ClusterWorld {
             }
             (replica.expected.doubt, replica.seen.taken_over) = (true, 0);
         }
-        world.run_until_acting("both are whole again", 400_000, |world| {
+    }
+
+    fn await_both_rebuilt(&mut self) {
+        self.run_until_acting("both are whole again", 400_000, |world| {
             world.cluster.replicas[..2]
                 .iter()
                 .all(|replica| replica.seen.taken_over > 0 && replica.is_serving())
         });
-        world.finish();
-        world.restart_all();
-        world
+        self.finish();
+        self.restart_all();
     }
 
     /// E17: replica 0 is rebuilt while replica 2 is down. Replica 1 has a bad block in the middle of its runs.
@@ -301,6 +372,10 @@ impl Replica {
     #[must_use]
     pub fn gauges(&self) -> assize_node::CoreGauges {
         self.cores[0].gauges()
+    }
+
+    fn checkpoint_slot(&mut self) -> Slot {
+        self.superblock().checkpoint.map_or(Slot::ZERO, |checkpoint| checkpoint.slot)
     }
 
     fn timers(&self) -> u64 {

@@ -156,9 +156,10 @@ impl ClusterWorld {
             let (up, leads, marks) = (replica.is_up(), replica.leads(), replica.watermarks());
             let (rejoins, quarantined) = (replica.rejoins, replica.quarantined.is_some());
             let (serving, overdue, steps) = (&replica.serving, replica.seen.overdue, replica.steps);
+            let checkpoint = replica.cores.iter().find_map(|core| Some(core.control_gauges()?.checkpoint));
             format!(
                 "up {up}, leads {leads:?}, rejoins {rejoins}, quarantined {quarantined}, serving {serving:?}, {marks:?}, \
-                 {overdue} of {steps} steps overdue"
+                 checkpoint {checkpoint:?}, {overdue} of {steps} steps overdue"
             )
         });
         let replicas: Vec<String> = replicas.collect();

@@ -46,3 +46,24 @@ fn e17_asking_a_damaged_peer_again_stores_nothing_twice() {
     });
     assert!(refused >= 5 || !all_seeds(), "only {refused} seeds have met a refusal");
 }
+
+#[test]
+fn e18_a_slow_replica_takes_the_newest_checkpoint_and_mends_two() {
+    each_seed("e18_a_slow", 0..10, |seed| drop(ClusterWorld::runs_lost_beside_a_slow_replica(seed)));
+}
+
+#[test]
+fn e19_a_replica_that_was_away_catches_up_with_two_damaged_ones_and_mends_them() {
+    each_seed("e19_a_replica_that_was", 0..10, |seed| {
+        drop(ClusterWorld::runs_lost_beside_an_absent_replica(seed))
+    });
+}
+
+#[test]
+fn e18_e19_a_replica_that_has_skipped_checkpoints_mends_two_after_its_restart() {
+    let mut skipped = 0;
+    each_counted_seed("e18_e19_a_replica", 0..10, |seed| {
+        skipped += u32::from(ClusterWorld::runs_lost_beside_a_replica_that_has_skipped(seed));
+    });
+    assert!(skipped >= 5 || !all_seeds(), "only {skipped} seeds have skipped a checkpoint");
+}

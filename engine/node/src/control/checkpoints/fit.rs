@@ -67,7 +67,7 @@ impl SpaceForAll {
         (self.unreported, self.put_off_until) = (0, 0);
     }
 
-    /// A peer is not heard any more. What it has by now is not below the last checkpoint here, as a rule.
+    /// A peer is not heard any more. The log that is kept reaches back to what it has, as a rule.
     pub(super) fn handle_away(&mut self, peer: ReplicaId) {
         self.away.entry(peer).or_insert(self.log_from);
     }
@@ -95,11 +95,16 @@ impl SpaceForAll {
 
     /// From where on the log is kept beside a checkpoint after this slot. With little room for nobody: a peer that is
     /// gone for ever must not fill the log, and one that comes back takes the checkpoint over.
-    fn keep(&mut self, slot: Slot, roomy: bool) -> Slot {
+    ///
+    /// It is also kept above the checkpoints that are `offered` (G39). Such a peer may have fallen silent just now, and
+    /// several checkpoints may pass before its link counts as lost.
+    fn keep(&mut self, slot: Slot, roomy: bool, offered: impl Iterator<Item = Slot>) -> Slot {
         if !roomy {
             self.away.clear();
+            return slot;
         }
-        self.away.values().copied().min().map_or(slot, |from| from.min(slot))
+        let offered = offered.map(|checkpoint| checkpoint.max(self.log_from));
+        self.away.values().copied().chain(offered).fold(slot, Slot::min)
     }
 }
 
@@ -123,7 +128,7 @@ impl Coordinator {
         gathering.roomy &= roomy;
         if gathering.told_space == self.space.cores {
             let has = gathering.has_space;
-            gathering.log_from = self.space.keep(slot, gathering.roomy);
+            gathering.log_from = self.space.keep(slot, gathering.roomy, self.offers.slots());
             self.space.lacking = if has { 0 } else { self.space.cores };
             self.space.answers.push_back((slot, has, gathering.log_from));
         }

@@ -24,8 +24,8 @@ use alloc::format;
 
 use assize_shards::Finding;
 use assize_shards::clerk::decision::Decision;
-use assize_wal::Superblock;
 use assize_wal::superblock::CheckpointRef;
+use assize_wal::{Quarantine, Superblock};
 use assize_wire::peer::{CheckpointOffer, CheckpointTold};
 use assize_wire::{Ballot, Hash, Members, ReplicaId, Slot, StreamTime};
 
@@ -34,7 +34,7 @@ pub(crate) use reports::Say;
 pub(crate) use taking_over::TakeOver;
 
 use super::superblock::Change;
-use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF, WISH_PUT_OFF_NS};
+use crate::limits::{CHECKPOINT_ASK_NS, FLAG_DOUBLED_MAX, FLAG_PUT_OFF};
 use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::notices::{CheckpointEnd, CheckpointFailure};
 use fit::SpaceForAll;
@@ -67,8 +67,6 @@ pub(crate) struct Coordinator {
     flagged_behind: u32,
     /// A core has no room for more events.
     short_of_room: bool,
-    /// Since when a shard asks for a checkpoint.
-    wished_at: Option<u64>,
     space: SpaceForAll,
     /// A slot is flagged and not chosen yet.
     flagged: Option<Slot>,
@@ -87,6 +85,8 @@ pub(crate) struct Coordinator {
     /// No checkpoint of this replica's state counts any more: the others have another, or none in common (C5); or it is
     /// about to start again from one of theirs.
     ended: bool,
+    /// It has ended for a damaged disk alone, so what it has reported still holds (E19).
+    vouches: bool,
     /// What was evaluated here is to be replaced by a checkpoint of the others (R3).
     rebuilds: bool,
     take_over: Option<TakeOver>,
@@ -141,11 +141,12 @@ impl Coordinator {
         let replica = superblock.replica;
         let rebuilds = superblock.quarantine.is_some_and(|quarantine| quarantine.ends_by_take_over());
         let ended = superblock.quarantine.is_some();
+        let vouches = superblock.quarantine.is_some_and(|quarantine| quarantine.is_of_disk());
         let mut reports = Reports::new(replica, members);
         reports.handle_failure_domain(replica, domain);
         let offers = Offers::new(superblock.incarnation);
         let active = superblock.checkpoint;
-        if let Some(checkpoint) = active.filter(|_| !ended) {
+        if let Some(checkpoint) = active.filter(|_| !ended || vouches) {
             reports.note(replica, checkpoint.slot, Some(checkpoint.digest));
         }
         Coordinator {
@@ -156,7 +157,6 @@ impl Coordinator {
             bytes: 0,
             flagged_behind: 0,
             short_of_room: false,
-            wished_at: None,
             space: SpaceForAll::new(cores, active.map_or(Slot::ZERO, |active| active.slot)),
             flagged: None,
             stage: Stage::None,
@@ -168,13 +168,14 @@ impl Coordinator {
             ends: VecDeque::new(),
             findings: VecDeque::new(),
             ended,
+            vouches,
             rebuilds,
             take_over: None,
             has_fetched: false,
             need: None,
             start_over: false,
             entities: 0,
-            is_frozen: superblock.quarantine == Some(assize_wal::Quarantine::UNREADABLE),
+            is_frozen: superblock.quarantine == Some(Quarantine::UNREADABLE),
             offers,
             changes: VecDeque::new(),
         }
@@ -224,13 +225,10 @@ impl Coordinator {
         self.short_of_room = true;
     }
 
-    /// A shard asks for a checkpoint (G21). True if one is to be taken. A peer that is behind needs the log that it
-    /// would give up, so that gets some time: twice as much each time.
-    pub(crate) fn handle_wish(&mut self, now_ns: u64) -> bool {
-        let until: u64 = *self.wished_at.get_or_insert(now_ns)
-            + (WISH_PUT_OFF_NS << self.flagged_behind.min(FLAG_DOUBLED_MAX));
-        let is_granted: bool =
-            self.flagged.is_none() && self.has_space() && (now_ns >= until || !self.is_peer_behind());
+    /// A shard asks for a checkpoint (G21). True if one is to be taken. It bounds a replay, so it waits for no peer
+    /// that is behind (G39).
+    pub(crate) fn handle_wish(&mut self) -> bool {
+        let is_granted: bool = self.flagged.is_none() && self.has_space();
         self.short_of_room |= is_granted;
         is_granted
     }
@@ -243,8 +241,19 @@ impl Coordinator {
             self.flagged_behind = if self.is_peer_behind() { self.flagged_behind + 1 } else { 0 };
             self.flagged = Some(slot);
             self.bytes = 0;
-            (self.short_of_room, self.wished_at) = (false, None);
+            self.short_of_room = false;
         }
+    }
+
+    /// The checkpoint under way here, if this flagged slot is to wait for its end (E18). The slot's own checkpoint
+    /// would be skipped otherwise, and peers that have that one could not be rebuilt from this replica.
+    pub(crate) fn awaited_by(&self, flagged: Slot) -> Option<Slot> {
+        let under_way: Slot = match &self.stage {
+            Stage::Taken(gathering) => gathering.slot,
+            Stage::Activating { at, taken_over: false, .. } => at.slot,
+            _ => return None,
+        };
+        self.offers.best().is_none_or(|(_, offer)| offer.slot <= flagged).then_some(under_way)
     }
 
     /// A slot is chosen. True if it is flagged and the cores are to take a checkpoint after it; not while they take
@@ -447,14 +456,15 @@ impl Coordinator {
     }
 
     /// A quarantine has begun that a peer's checkpoint ends (E9).
-    pub(crate) fn begin_rebuilding(&mut self) {
+    pub(crate) fn begin_rebuilding(&mut self, quarantine: Quarantine) {
+        self.vouches = quarantine.is_of_disk();
         // Cores may still report the checkpoint that they were taking.
         (self.rebuilds, self.has_fetched) = (true, true);
     }
 
     /// Its slots wait for its own disk, so it lacks nothing that a peer's checkpoint would bring.
-    pub(crate) fn handle_working(&mut self) {
-        self.offers.note_working();
+    pub(crate) fn handle_working(&mut self, now_ns: u64) {
+        self.offers.note_working(now_ns);
     }
 
     /// This replica is quarantined: its checkpoints are worth nothing to anybody (C5).
@@ -535,7 +545,7 @@ impl Coordinator {
     }
 
     fn tell(&mut self, to: Option<ReplicaId>, slot: Slot) {
-        let digest = self.reports.of(self.replica, slot).flatten().filter(|_| !self.ended);
+        let digest = self.reports.of(self.replica, slot).flatten().filter(|_| !self.ended || self.vouches);
         let active = self.active.filter(|_| !self.ended).map(|active| CheckpointOffer {
             slot: active.slot,
             time: active.time,

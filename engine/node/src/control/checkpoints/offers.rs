@@ -76,13 +76,18 @@ impl Offers {
         there.chain(left).any(|peer| self.taken.get(peer).is_none_or(|taken| *taken < active))
     }
 
+    /// The slots of the checkpoints from which the peers that are there would start.
+    pub(super) fn slots(&self) -> impl Iterator<Item = Slot> {
+        self.offers.values().flatten().map(|offer| offer.slot)
+    }
+
     /// Whether a peer has not taken the checkpoint after this slot itself.
     pub(super) fn is_behind(&self, peer: ReplicaId, active: Slot) -> bool {
         self.taken.get(&peer).copied().unwrap_or_default() < active
     }
 
-    pub(super) fn note_working(&mut self) {
-        self.since = self.since.max(self.now);
+    pub(super) fn note_working(&mut self, now: u64) {
+        self.since = self.since.max(now);
     }
 
     /// This replica has published through here.

@@ -139,7 +139,8 @@ fn same(seen: &[(ReplicaId, Hash)], digest: Hash) -> impl Iterator<Item = Replic
 }
 
 /// Reports of one replica that are kept: whoever replays far behind the others takes the checkpoints that they took.
-const REPORTS_MAX: usize = 16;
+/// The log that is kept for it has about a hundred of a ledger's (G39).
+const REPORTS_MAX: usize = 256;
 
 /// What is said to peers on the control lane. What is lost is said again when it is asked for, or on a new connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -220,7 +221,7 @@ mod tests {
     fn what_is_kept_of_a_peer_is_bounded_and_a_restart_takes_no_report_back() {
         let mut reports = reports(2, &[(1, Some(A)), (1, None)]);
         assert_eq!(reports.of(ReplicaId(1), Slot(7)), Some(Some(A)));
-        (8..100).for_each(|slot| reports.note(ReplicaId(1), Slot(slot), Some(B)));
+        (8..100 + REPORTS_MAX as u64).for_each(|slot| reports.note(ReplicaId(1), Slot(slot), Some(B)));
         assert_eq!(reports.of(ReplicaId(1), Slot(7)), None);
         assert_eq!(reports.slots.len(), REPORTS_MAX);
     }

@@ -5,7 +5,7 @@ use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
 
 use assize_wal::superblock::Superblock;
-use assize_wire::{ClusterId, CoreId, Incarnation};
+use assize_wire::{ClusterId, CoreId, EngineVersion, Incarnation, ShardId};
 
 use super::*;
 
@@ -15,6 +15,10 @@ const B: Hash = Hash([2; 32]);
 
 /// Of five replicas, which has a checkpoint with digest [`A`].
 fn coordinator(copies: u8) -> Coordinator {
+    started(copies, None)
+}
+
+fn started(copies: u8, quarantine: Option<Quarantine>) -> Coordinator {
     let active = CheckpointRef {
         slot: SLOT,
         time: StreamTime(3),
@@ -26,6 +30,7 @@ fn coordinator(copies: u8) -> Coordinator {
         sequence: 1,
         incarnation: Incarnation(2),
         checkpoint: Some(active),
+        quarantine,
         ..Superblock::first(ClusterId(42), ReplicaId(0), 7, 1 << 20)
     };
     let start = CoordinatorStart { superblock, checkpoint_bytes: 10, put_off_bytes_max: 100, cores: 1 };
@@ -124,25 +129,89 @@ fn l6_a_checkpoint_is_put_off_until_a_peer_that_begins_again_has_the_time_for_it
     assert_eq!(flagged_after(&mut coordinator), 30);
 }
 
+/// A checkpoint begins after this slot. Returns the slot above which the log is kept beside it.
+fn log_from(coordinator: &mut Coordinator, slot: Slot, roomy: bool) -> Slot {
+    coordinator.stage = Stage::None;
+    assert!(coordinator.handle_chosen(slot, true, StreamTime(4), Hash([4; 32]), Ballot::NONE));
+    coordinator.handle_space(SpaceFound { slot: Some(slot), has: true, roomy });
+    coordinator.poll_space().unwrap().2
+}
+
 /// LogKeptForPeer: a peer that is back has the active checkpoint, but it may still lack the slots above that.
 #[test]
 fn e4_the_log_is_kept_for_a_peer_that_is_back_until_it_takes_a_checkpoint() {
     let (mut coordinator, peer) = (coordinator(2), ReplicaId(1));
-    let log_from = |coordinator: &mut Coordinator, slot: Slot| {
-        coordinator.stage = Stage::None;
-        assert!(coordinator.handle_chosen(slot, true, StreamTime(4), Hash([4; 32]), Ballot::NONE));
-        coordinator.handle_space(SpaceFound { slot: Some(slot), has: true, roomy: true });
-        coordinator.poll_space().map(|(_, _, from)| from)
-    };
     coordinator.handle_told(peer, told(A));
-    assert_eq!(log_from(&mut coordinator, Slot(10)), Some(Slot(10)));
+    assert_eq!(log_from(&mut coordinator, Slot(10), true), Slot(10));
     coordinator.handle_disconnected(peer);
     coordinator.handle_connected(peer);
     coordinator.handle_told(peer, CheckpointTold { active: Some(offer(SLOT)), ..told(A) });
-    assert_eq!(log_from(&mut coordinator, Slot(11)), Some(SLOT));
+    assert_eq!(log_from(&mut coordinator, Slot(11), true), SLOT);
     coordinator
         .handle_told(peer, CheckpointTold { slot: Slot(11), digest: Some(A), active: Some(offer(SLOT)) });
-    assert_eq!(log_from(&mut coordinator, Slot(12)), Some(Slot(12)));
+    coordinator
+        .handle_told(peer, CheckpointTold { slot: Slot(11), digest: Some(A), active: Some(offer(Slot(11))) });
+    assert_eq!(log_from(&mut coordinator, Slot(12), true), Slot(11));
+}
+
+/// WishGranted, LogKeptAbovePeers.
+#[test]
+fn g39_a_checkpoint_that_bounds_a_replay_waits_for_no_peer_and_the_log_is_kept() {
+    let (mut coordinator, peer) = (coordinator(2), ReplicaId(1));
+    coordinator.handle_told(peer, CheckpointTold { slot: SLOT, digest: None, active: Some(offer(SLOT)) });
+    assert!(coordinator.is_peer_behind() && coordinator.handle_wish() && coordinator.wants_slot());
+
+    // It takes one more, and then falls silent while its link stays.
+    for active in [SLOT, Slot(10)] {
+        let told = CheckpointTold { slot: Slot(10), digest: Some(A), active: Some(offer(active)) };
+        coordinator.handle_told(peer, told);
+    }
+    for slot in 11..20 {
+        assert_eq!(log_from(&mut coordinator, Slot(slot), true), Slot(10));
+    }
+    assert_eq!(log_from(&mut coordinator, Slot(20), false), Slot(20), "half of the log is used");
+    coordinator.space.handle_active(Slot(20));
+    assert_eq!(log_from(&mut coordinator, Slot(21), true), Slot(20), "what is gone cannot be kept");
+}
+
+/// FlaggedSlotWaits.
+#[test]
+fn e18_a_flagged_slot_waits_for_the_checkpoint_before_it_unless_a_peer_has_a_later_one() {
+    let mut coordinator = coordinator(2);
+    assert_eq!(coordinator.awaited_by(Slot(10)), None);
+    assert!(coordinator.handle_chosen(Slot(10), true, StreamTime(4), Hash([4; 32]), Ballot::NONE));
+    for (offered, awaited) in [(10, Some(Slot(10))), (15, Some(Slot(10))), (16, None)] {
+        let active = Some(offer(Slot(offered)));
+        coordinator.handle_told(ReplicaId(1), CheckpointTold { slot: Slot(offered), digest: None, active });
+        assert_eq!(coordinator.awaited_by(Slot(15)), awaited, "a peer offers slot {offered}");
+    }
+}
+
+/// DamagedDiskVouches.
+#[test]
+fn e19_only_a_replica_with_a_damaged_disk_tells_the_digest_of_its_checkpoint_and_none_offers_it() {
+    let in_memory = Quarantine::of_damage(SLOT, ShardId(0), EngineVersion::NEWEST);
+    for (quarantine, digest) in [
+        (in_memory.on_disk(), Some(A)),
+        (in_memory, None),
+        (Quarantine::REBUILD, None),
+        (Quarantine::UNREADABLE, None),
+    ] {
+        let mut running = coordinator(2);
+        running.handle_quarantine();
+        if quarantine.ends_by_take_over() {
+            running.begin_rebuilding(quarantine);
+        }
+        for mut coordinator in [running, started(2, Some(quarantine))] {
+            coordinator.handle_connected(ReplicaId(1));
+            let told = CheckpointTold { slot: SLOT, digest, active: None };
+            assert_eq!(
+                coordinator.says.pop_back(),
+                Some(Say::Told(Some(ReplicaId(1)), told)),
+                "{quarantine}"
+            );
+        }
+    }
 }
 
 /// Cores that are told of the same peer again begin anew what is not complete, so they are not, for as long
