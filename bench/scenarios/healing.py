@@ -36,15 +36,20 @@ def flip_bit(segment: Path, place: int) -> None:
         os.fsync(file)
 
 
-def new_disk(cluster: Replicas, lost: int) -> Figures:
-    other = (lost + 1) % 3
+def start_on_new_disk(cluster: Replicas, lost: int) -> None:
     cluster.kill(lost)
     shutil.rmtree(cluster.folder / f"data-{lost}")
-    (log := cluster.folder / f"replica-{lost}.log").unlink()
+    (cluster.folder / f"replica-{lost}.log").unlink()
     agreed = f"--replicas 3 --cluster {cluster.id} --routing-seed 5 --body-seed 6 --rejoin"
     cluster.command("format", "--config", cluster.configure(lost), *agreed.split())
-    began, events = time.monotonic(), cluster.metric(other, "shard_events_total")
     cluster.start(lost)
+
+
+def new_disk(cluster: Replicas, lost: int) -> Figures:
+    other = (lost + 1) % 3
+    log = cluster.folder / f"replica-{lost}.log"
+    start_on_new_disk(cluster, lost)
+    began, events = time.monotonic(), cluster.metric(other, "shard_events_total")
     cluster.wait_until("the copy ends", lambda: "taken-over" in log.read_text())
     figures = {"copy s": time.monotonic() - began}
     cluster.await_ready()

@@ -306,7 +306,13 @@ pub(crate) const OLD_DIGESTS_WANTED_MAX: usize = 2048;
 pub(crate) const CHECKPOINT_ASK_NS: u64 = 50_000_000;
 
 /// A replica whose published slot stands still for this long below the checkpoint of a peer takes it over, in
-/// nanoseconds: what it lacks is gone from that peer's log.
+/// nanoseconds. It may lack stripes or digests that nobody has any more.
+pub(crate) const STANDING_STILL_NS: u64 = 10_000_000_000;
+
+/// A control core that has not looked for this long was paused, in nanoseconds. Its links wake it more often.
+pub(crate) const PAUSED_NS: u64 = 4 * LINK_QUIET_NS;
+
+/// In place of [`STANDING_STILL_NS`] once a peer has said that a slot is gone from its log, in nanoseconds (E20).
 pub(crate) const STRANDED_NS: u64 = 500_000_000;
 
 /// One that could not take over a checkpoint tries again after so long, in nanoseconds, and after twice as long each
@@ -342,6 +348,8 @@ pub(crate) const CLOCKS_APART_TOLD_NS: u64 = 60_000_000_000;
 /// How often an operator is told that a peer's log does not reach back to what is missing here.
 pub(crate) const CHECKPOINT_NEEDED_TOLD_NS: u64 = 60_000_000_000;
 
+const _: () =
+    assert!(CHECKPOINT_AWAITED_NS < STANDING_STILL_NS, "E18: a slot that waits causes no take-over");
 const _: () = assert!(2 * STRIPES_ASKED_BYTES_MAX <= LINK_UNSENT_BYTES_MAX as u64, "asked for, and new");
 const _: () =
     assert!(OLD_DIGESTS_WANTED_MAX <= PEER_COPIES_MAX, "one message answers all that one peer asked");

@@ -84,7 +84,10 @@ impl Control {
                 let through = self.docket.watermarks().chosen;
                 return Some(DiskWork::ReadAccepts { to, from, through });
             }
-            Effect::WantCheckpoint { from, chosen } => self.tell_checkpoint_needed(from, chosen, at, out),
+            Effect::WantCheckpoint { from, chosen } => {
+                self.coordinator.handle_slot_gone();
+                self.tell_checkpoint_needed(from, chosen, at, out);
+            }
             Effect::Alarm(alarm) => self.take_alarm(alarm, at, out),
         }
         None

@@ -215,7 +215,7 @@ impl Control {
                 self.leadership.election.handle_working(now);
                 self.readiness.handle_working(&self.docket, at);
                 if is_own {
-                    self.coordinator.handle_working(now);
+                    self.coordinator.handle_working();
                 }
             }
             ToControl::TimeWanted => {

@@ -156,14 +156,7 @@ impl Control {
             out.send_all(at, || CoreMessage::CheckpointAwaited(awaited));
         }
         // This needs no deadline of its own, since heartbeats or election timeouts come more often.
-        if now >= self.told.awaited_until {
-            return false;
-        }
-        if self.docket.watermarks().published.next() == slot {
-            // It stands still for its own disk alone, and is not stranded.
-            self.coordinator.handle_working(now);
-        }
-        true
+        now < self.told.awaited_until
     }
 
     /// The next ballot below which stripes that no slot names may go.

@@ -1,4 +1,4 @@
-//! A cluster that is old and busy heals by itself (E1 to E19): slow disks, damage on all replicas, leaps of a clock.
+//! A cluster that is old and busy heals by itself (E1 to E20): slow disks, damage on all replicas, leaps of a clock.
 //!
 //! Each case panics when a checker finds something.
 

@@ -463,8 +463,13 @@ impl Coordinator {
     }
 
     /// Its slots wait for its own disk, so it lacks nothing that a peer's checkpoint would bring.
-    pub(crate) fn handle_working(&mut self, now_ns: u64) {
-        self.offers.note_working(now_ns);
+    pub(crate) fn handle_working(&mut self) {
+        self.offers.note_working();
+    }
+
+    /// A peer's log does not reach back to what this replica lacks (E20).
+    pub(crate) fn handle_slot_gone(&mut self) {
+        self.offers.note_slot_gone();
     }
 
     /// This replica is quarantined: its checkpoints are worth nothing to anybody (C5).

@@ -4,6 +4,9 @@
 //! less than that may get what it lacks from nobody: not manifests, not stripes, not copies. It notices by standing
 //! still below a peer's checkpoint. What other peers have is not asked: of five replicas two may be stranded, and each
 //! has nothing for the other.
+//!
+//! Peers keep their logs for a replica that lags (E4), so standing still below their checkpoint says little by itself. A
+//! take-over copies all entities. It therefore begins soon only once a peer has refused a slot (E20).
 
 use alloc::collections::BTreeMap;
 
@@ -11,7 +14,9 @@ use assize_consensus::limits::REPLICAS_MAX;
 use assize_wire::peer::CheckpointOffer;
 use assize_wire::{Incarnation, ReplicaId, ReplicaSet, Slot};
 
-use crate::limits::{CATCHING_UP_NS, STRANDED_NS, TAKE_OVER_AGAIN_NS, TAKE_OVER_DOUBLED_MAX};
+use crate::limits::{
+    CATCHING_UP_NS, PAUSED_NS, STANDING_STILL_NS, STRANDED_NS, TAKE_OVER_AGAIN_NS, TAKE_OVER_DOUBLED_MAX,
+};
 
 /// What peers have, and how long this replica stands still.
 #[derive(Debug, Default)]
@@ -20,6 +25,8 @@ pub(super) struct Offers {
     offers: BTreeMap<ReplicaId, Option<CheckpointOffer>>,
     published: Slot,
     since: u64,
+    /// Since `published` has moved, a peer has said that its log lacks a slot that this replica needs.
+    is_slot_gone: bool,
     /// How often one could not be taken over, one time after the other.
     failed: u32,
     /// Which peer is preferred turns with it.
@@ -86,15 +93,24 @@ impl Offers {
         self.taken.get(&peer).copied().unwrap_or_default() < active
     }
 
-    pub(super) fn note_working(&mut self, now: u64) {
-        self.since = self.since.max(now);
+    pub(super) fn note_working(&mut self) {
+        self.since = self.since.max(self.now);
+    }
+
+    /// A peer's log does not reach back to what this replica lacks.
+    pub(super) fn note_slot_gone(&mut self) {
+        self.is_slot_gone = true;
     }
 
     /// This replica has published through here.
     pub(super) fn note_published(&mut self, published: Slot, now: u64) {
+        let was_paused: bool = now > self.now + PAUSED_NS;
         self.now = now;
         if published != self.published || self.since == 0 {
             (self.published, self.since, self.failed) = (published, now.max(1), 0);
+            self.is_slot_gone = false;
+        } else if was_paused && !self.is_slot_gone && self.failed == 0 {
+            self.since = now;
         }
     }
 
@@ -133,7 +149,8 @@ impl Offers {
     /// When [`Offers::stranded`] is to be asked.
     pub(super) fn due(&self) -> Option<u64> {
         self.best().filter(|(_, offer)| offer.slot > self.published)?;
-        Some(self.put_off_until().unwrap_or(self.since + STRANDED_NS))
+        let patience: u64 = if self.is_slot_gone { STRANDED_NS } else { STANDING_STILL_NS };
+        Some(self.put_off_until().unwrap_or(self.since + patience))
     }
 }
 
@@ -162,6 +179,7 @@ mod tests {
         let mut offers = Offers::new(Incarnation(1));
         [1, 2].into_iter().for_each(|peer| offers.note(ReplicaId(peer), offer(9)));
         offers.note_published(Slot(3), 1);
+        offers.note_slot_gone();
         assert_eq!((offers.due(), offers.put_off_until()), (Some(1 + STRANDED_NS), None));
         let mut asked = Vec::new();
         for times in 0..3 {
@@ -179,7 +197,24 @@ mod tests {
             "and not for ever"
         );
         offers.note_published(Slot(4), 20);
-        assert_eq!(offers.due(), Some(20 + STRANDED_NS), "it moves");
+        assert_eq!(offers.due(), Some(20 + STANDING_STILL_NS), "it moves");
+    }
+
+    /// ReplicaStranded, ReplicaStandsStill.
+    #[test]
+    fn e20_without_a_refused_slot_a_take_over_begins_only_after_long_and_a_pause_does_not_count() {
+        let mut offers = Offers::default();
+        offers.note_published(Slot(3), 1);
+        offers.note(ReplicaId(1), offer(9));
+        let woken: u64 = 10 * STANDING_STILL_NS;
+        let mut looks = (woken..).step_by(PAUSED_NS as usize / 4).take(100);
+        let is_stranded = |now: &u64| {
+            offers.note_published(Slot(3), *now);
+            offers.stranded(*now).is_some()
+        };
+        assert_eq!(looks.find(is_stranded), Some(woken + STANDING_STILL_NS));
+        offers.note_slot_gone();
+        assert_eq!(offers.due(), Some(woken + STRANDED_NS));
     }
 
     /// ReplicaStranded: each start begins with another peer.
@@ -222,6 +257,7 @@ mod tests {
     fn l6_who_stands_still_below_a_peers_checkpoint_takes_the_newest_over() {
         let mut offers = Offers::default();
         offers.note_published(Slot(5), 10);
+        offers.note_slot_gone();
         assert_eq!(offers.due(), None, "nobody is there");
         offers.note(ReplicaId(2), offer(5));
         offers.note(ReplicaId(3), None);
@@ -235,6 +271,7 @@ mod tests {
         offers.note_published(Slot(6), 20);
         assert_eq!(offers.stranded(10 + STRANDED_NS), None, "it moves");
         offers.forget(ReplicaId(1));
+        offers.note_slot_gone();
         assert_eq!(from(&offers, 20 + STRANDED_NS), Some((ReplicaId(2), Slot(7))));
     }
 }

@@ -254,6 +254,7 @@ fn e17_entities_stay_only_while_the_peer_that_has_cut_them_stays() {
     let mut next = |coordinator: &mut Coordinator| {
         for _ in 0..2 {
             now_ns += 1_000_000_000;
+            coordinator.handle_slot_gone();
             coordinator.handle_time(SLOT, now_ns);
         }
         coordinator.poll_take_over().map(|begun| (begun.from.0, begun.resumes))
@@ -288,6 +289,7 @@ fn l6_what_could_not_be_taken_over_is_tried_again_whoever_waits_for_it() {
         let (mut now_ns, mut begun) = (1, Vec::new());
         for _ in 0..160 {
             now_ns += 250_000_000;
+            coordinator.handle_slot_gone();
             coordinator.handle_time(SLOT, now_ns);
             let Some(TakeOver { from, resumes, .. }) = coordinator.poll_take_over() else { continue };
             assert_eq!(resumes, Resumption::Anew, "what came before does not count");
