@@ -8,14 +8,14 @@ use core::fmt;
 use assize_domain::DomainRegistry;
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::{CheckpointError, ListedRun, PartHead, SavedEntity, SumDigest};
-use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
+use assize_wire::{DomainId, EngineVersion, EntityId, ShardId, Slot, StreamTime};
 
 use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
 use crate::lsm::runs::{NewFilter, Run, Snapshot, Total};
 use crate::warden::{KeysAt, KeysError, StoredTable};
-use crate::{PanicGuard, Shard, ShardConfig};
+use crate::{Budget, PanicGuard, Shard, ShardConfig};
 
 /// A shard that is taking up a part: give it the records of entities, its runs, where its keys lie, its tables and the
 /// keys that those lack, and then call [`ShardRestore::finish`]. The entities say how long keys live.
@@ -26,6 +26,10 @@ pub struct ShardRestore {
     digest: SumDigest,
     /// Records of entities that are left to the running shard.
     unread: VecDeque<Place>,
+    /// So many bytes of the first of them are taken up here.
+    taken_bytes: usize,
+    /// Where the record lies that comes next, if it could be left, too.
+    next: Option<Place>,
     has_runs: bool,
 }
 
@@ -72,6 +76,8 @@ impl ShardRestore {
             entities: 0,
             digest: SumDigest::EMPTY,
             unread: VecDeque::new(),
+            taken_bytes: 0,
+            next: None,
             has_runs: false,
         }
     }
@@ -90,6 +96,15 @@ impl ShardRestore {
         let mut rest = payload;
         while !rest.is_empty() {
             let (saved, own, after) = SavedEntity::parse(rest).map_err(RestoreError::Payload)?;
+            if saved.domain != assize_wire::version::ENGINE
+                && let Some(place) = self.next.take()
+                && self.turns_early(rest)
+            {
+                self.shard.turn_to_runs();
+                self.unread.push_back(place);
+                self.taken_bytes = payload.len() - rest.len();
+                break;
+            }
             rest = after;
             self.digest.add(own);
             self.entities += 1;
@@ -121,10 +136,24 @@ impl ShardRestore {
     /// Otherwise it is to be taken up now. The engine's own entities come first in every part.
     pub fn leaves(&mut self, place: Place) -> bool {
         self.shard.turn_to_runs_when_due();
-        if self.shard.store.has_runs() && self.shard.store.entities.present() > 0 {
+        let is_full: bool = self.shard.store.has_runs() && self.shard.store.entities.present() > 0;
+        if is_full || !self.unread.is_empty() {
             self.unread.push_back(place);
         }
+        self.next = Some(place);
         !self.unread.is_empty()
+    }
+
+    /// Whether the shard turns to runs before it takes these entities, because they come in order and it would turn
+    /// later anyway (G40). Its modules are not loaded yet, so it expects that they reach (G28).
+    fn turns_early(&self, entities: &[u8]) -> bool {
+        let Shard { store, rules, logic, .. } = &self.shard;
+        let has_modules: bool =
+            rules.domains.meets_modules(logic) && store.budget.entities < Budget::ALL.entities;
+        let whole_max: u32 = if has_modules { store.budget.grain.whole_entities } else { u32::MAX };
+        logic.engine() >= EngineVersion::V7
+            && self.head.entities > store.entities.turns_at().min(whole_max).into()
+            && store.ends_in_order(entities)
     }
 
     /// Takes up the next run.
@@ -219,8 +248,9 @@ impl ShardRestore {
             self.shard.store.listed = Some(entities.runs.unpinned());
             self.shard.turn_to_runs();
         } else if is_partial {
+            let ShardRestore { unread, taken_bytes, .. } = self;
             self.shard.store.intake =
-                Some(Intake { unread: self.unread, reading: VecDeque::new(), expected, found });
+                Some(Intake { unread, taken_bytes, reading: VecDeque::new(), expected, found });
         }
         self.shard.turn_to_runs_when_due();
         self.shard.count();

@@ -1,5 +1,6 @@
 //! A whole checkpoint that is larger than the budget: from a peer, a restore, or a start with more memory. The start
-//! takes up what fits. The running shard reads the rest and spills it, and meanwhile runs and tells nothing.
+//! takes up what fits. The running shard reads the rest and spills it, and meanwhile runs and tells nothing. Rows that
+//! come in order go past the cache (G40).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -8,16 +9,17 @@ use assize_wire::checkpoint::SavedEntity;
 use assize_wire::version::ENGINE;
 
 use super::Store;
-use crate::Name;
 use crate::lsm::disk::{Damage, Place, Ticket};
-use crate::lsm::runs::{Row, Total};
+use crate::lsm::runs::{Hashed, Row, Total, rising_end};
 
 /// What is left of it.
 #[derive(Debug)]
 pub(crate) struct Intake {
     pub(crate) unread: VecDeque<Place>,
+    /// The start has taken up so many bytes of the first of those records.
+    pub(crate) taken_bytes: usize,
     pub(crate) reading: VecDeque<(Place, Ticket)>,
-    /// What its head says, and what has come so far.
+    /// What its head says, and what has come into the cache so far.
     pub(crate) expected: Total,
     pub(crate) found: Total,
 }
@@ -31,9 +33,14 @@ impl Store {
         {
             intake.reading.push_back((place, self.disk.read(place, true)));
         }
+        let mut found: Total = intake.found;
+        found.join(self.entities.runs.ordered_total());
         let Some((place, ticket)) = intake.reading.front().copied() else {
-            if intake.found != intake.expected {
+            if found != intake.expected {
                 self.disk.damage.get_or_insert(Damage::Sum);
+                return false;
+            }
+            if !self.entities.runs.end_ordered() {
                 return false;
             }
             self.intake = None;
@@ -41,24 +48,47 @@ impl Store {
             self.entities.cache.counts.claimed_loads += u64::from(self.budget.grain.checkpoint_entities);
             return true;
         };
-        let payload: Option<Vec<u8>> = self.entities.takes_more().then(|| self.disk.take(ticket)).flatten();
-        let Some(payload) = payload else { return false };
-        let mut rest: &[u8] = &payload;
-        while !rest.is_empty() {
-            let fits =
-                |saved: &SavedEntity<'_>| saved.domain != ENGINE && saved.state.len() <= self.state_bytes_max;
-            let parsed = SavedEntity::parse(rest).ok().filter(|(saved, ..)| fits(saved));
-            let Some((_, own, after)) = parsed
-                .filter(|(saved, ..)| self.entities.restore(&Name::new(saved.domain, saved.id), saved.state))
-            else {
-                self.disk.damage.get_or_insert(Damage::Disk(place));
-                return false;
-            };
-            intake.found.add(Row(own));
-            rest = after;
-        }
+        let has_room: bool = self.entities.takes_more() && self.entities.runs.takes_ordered(&mut self.disk);
+        let Some(payload) = has_room.then(|| self.disk.take(ticket)).flatten() else { return false };
+        let taken_bytes: usize = core::mem::take(&mut intake.taken_bytes);
+        let left: u64 = intake.expected.count.saturating_sub(found.count);
+        let Some(total) = payload.get(taken_bytes..).and_then(|rest| self.take_rows(rest, left)) else {
+            self.disk.damage.get_or_insert(Damage::Disk(place));
+            return false;
+        };
+        let intake: &mut Intake = self.intake.as_mut().expect("it was there above");
+        intake.found.join(total);
         intake.reading.pop_front();
         true
+    }
+
+    /// Whether these entities of a checkpoint end with rows that would go past the cache.
+    pub(crate) fn ends_in_order(&self, payload: &[u8]) -> bool {
+        self.rows_in(payload).is_some_and(|rows| rising_end(&rows, &self.budget.grain).is_some())
+    }
+
+    /// Returns the total of those that go into the cache, or none if they are not sound. With these entities, so many
+    /// are `left` of the checkpoint.
+    pub(super) fn take_rows(&mut self, payload: &[u8], left: u64) -> Option<Total> {
+        let rows: Vec<Hashed<'_>> = self.rows_in(payload)?;
+        let mut total = Total::default();
+        for (_, row) in self.entities.runs.take_ordered(&rows, left, &mut self.disk) {
+            self.entities.restore(&row.name(), row.state().get()?).then_some(())?;
+            total.add(*row);
+        }
+        Some(total)
+    }
+
+    /// None if any is no entity that this shard can hold.
+    fn rows_in<'a>(&self, mut payload: &'a [u8]) -> Option<Vec<Hashed<'a>>> {
+        let mut rows: Vec<Hashed<'a>> = Vec::new();
+        while !payload.is_empty() {
+            let (saved, own, after) = SavedEntity::parse(payload).ok()?;
+            (saved.domain != ENGINE && saved.state.len() <= self.state_bytes_max).then_some(())?;
+            rows.push((self.entities.hash(&Row(own).name()), Row(own)));
+            payload = after;
+        }
+        Some(rows)
     }
 }
 

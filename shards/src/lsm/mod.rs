@@ -161,8 +161,10 @@ impl Store {
     pub(crate) fn make_room(&mut self, at_leisure: bool) -> bool {
         let Store { entities, disk, .. } = self;
         let has_moved = entities.spill();
-        let has_written =
-            entities.runs.write(disk) | entities.write_history(disk) | entities.runs.merge(at_leisure, disk);
+        let has_written = entities.runs.write(disk)
+            | entities.write_ordered(disk)
+            | entities.write_history(disk)
+            | entities.runs.merge(at_leisure, disk);
         if has_written {
             entities.runs.plan_merges();
             entities.look_again();

@@ -102,7 +102,12 @@ impl Shard {
             return false;
         }
         let may_evict: bool = self.timers.has_seen_all();
-        let mut any: bool = self.store.take_in() | self.store.serve_scans(&self.logic);
+        let mut any: bool = self.store.take_in();
+        if any && !self.store.is_starting() {
+            // The index of timers has not seen the rows that went past the cache (G40).
+            self.timers.ask_again();
+        }
+        any |= self.store.serve_scans(&self.logic);
         any |= self.timers.walk(&mut self.store, &self.rules);
         any |= self.send_unsorted();
         any |= (may_evict && self.store.entities.evict(|at, name, hash| self.timers.release(at, name, hash)))

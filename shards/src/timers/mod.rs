@@ -110,7 +110,7 @@ impl TimerIndex {
         }
     }
 
-    /// The shard has other domains, perhaps one that is in force and could not be asked so far.
+    /// The shard has other domains, perhaps one that is in force and could not be asked so far; or it has other runs.
     pub(crate) fn ask_again(&mut self) {
         self.domains.logic = None;
     }

@@ -73,9 +73,9 @@ fn g24_history_stays_whole_past_a_kill_a_take_over_and_a_restore_to_other_shards
     assert_eq!(capacity, assize_shards::limits::ENTITY_CAPACITY_MAX, "G30: it has no limit to divide");
 }
 
-/// SurplusSegmentDeleted.
+/// SurplusSegmentDeleted, OrderedRowsSkipTheCache.
 #[test]
-fn g35_the_next_checkpoint_frees_the_room_that_a_restore_has_taken_for_parts() {
+fn g35_g40_a_restored_ledger_reads_nothing_for_new_transfers_and_frees_the_room_of_its_parts() {
     let mut site = Site::new(Settings::small());
     site.application.set(Some("ledger"));
     site.more.replace("[memory]\nentities = \"16MiB\"\n".to_owned());
@@ -101,6 +101,8 @@ fn g35_the_next_checkpoint_frees_the_room_that_a_restore_has_taken_for_parts() {
     site.settings.cores[0].push(1);
     let engine = site.start();
     send(&engine, 100_000, 50_000);
+    let reads = metric(&engine, "page_reads_total");
+    assert!(reads < 500, "{reads} reads for 50,000 new transfers");
     ask_until(&engine, "/v1/status", |_| segments_of_parts() <= 5);
     assert_eq!(listed(&engine, "account"), 20);
     engine.stop();

@@ -416,6 +416,11 @@ impl Entities {
         !self.cache.is_on && self.records() >= self.cache.turns_at && self.saving.is_none()
     }
 
+    /// At so many records it turns to runs.
+    pub(crate) fn turns_at(&self) -> u32 {
+        self.cache.turns_at
+    }
+
     /// The budget has the memory of so many records from now on.
     pub(super) fn set_budget(&mut self, records: u32) {
         self.cache.budget = records;

@@ -27,6 +27,7 @@ use super::sum::RunningSum;
 use crate::Name;
 use crate::budget::Budget;
 use crate::index::{Glance, Index};
+use crate::lsm::disk::Disk;
 use crate::lsm::runs::{Order, Row, Runs};
 use crate::prefetch::{AHEAD, prefetch, prefetch_lines};
 use crate::state::{ABSENT, State};
@@ -366,6 +367,14 @@ impl Entities {
             self.store_any(at, Some(state));
         }
         is_new
+    }
+
+    /// One step of the rows of a checkpoint that go past the cache (G40). True if it did something.
+    pub(crate) fn write_ordered(&mut self, disk: &mut Disk) -> bool {
+        let Some(total) = self.runs.write_ordered(disk) else { return false };
+        self.present += total.count;
+        self.cache.sum.join(total.sum);
+        true
     }
 
     /// So many entities lie in the runs of a checkpoint.

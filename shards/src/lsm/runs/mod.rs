@@ -10,6 +10,7 @@
 //! | `batch.rs` | rows that wait to become a run |
 //! | `history.rs` | new entities that get no record, and their runs |
 //! | `history_batch.rs`, `history_filter.rs`, `prints.rs` | their rows in memory, and how one is found |
+//! | `ordered.rs` | rows of a checkpoint that come in order, and need no batch |
 //! | `sorting.rs` | another shard sorts those rows |
 //! | `writer.rs` | a run on its way to the disk |
 //! | `search.rs` | the newest row of one entity |
@@ -24,6 +25,7 @@ mod filter;
 mod history;
 mod history_batch;
 mod history_filter;
+mod ordered;
 mod prints;
 mod probe;
 mod range;
@@ -41,6 +43,7 @@ use assize_wire::ShardId;
 use assize_wire::checkpoint::SumDigest;
 
 pub use history::NewFilter;
+pub(crate) use ordered::{Hashed, rising_end};
 pub use probe::{ProbedRun, probe_run};
 pub(crate) use range::{Amount, Reading, Total, Walk};
 pub use range::{RangeRead, Snapshot};
@@ -56,6 +59,7 @@ use crate::state::State;
 use batch::Batch;
 use compaction::Merge;
 use history::{History, Writing};
+use ordered::OrderedRuns;
 use writer::{Finishing, Writer};
 
 /// The runs of one shard.
@@ -75,6 +79,7 @@ pub(crate) struct Runs {
     /// Batches that have become runs.
     landed: u32,
     pub(crate) history: History,
+    ordered: OrderedRuns,
     merges: Vec<Merge>,
     /// Merges that have ended, and the full ones of them.
     pub(crate) merged: [u64; 2],
@@ -101,6 +106,7 @@ impl Runs {
             writer: None,
             landed: 0,
             history: History::default(),
+            ordered: OrderedRuns::default(),
             merges: Vec::new(),
             merged: [0; 2],
             is_purged: false,
@@ -193,6 +199,50 @@ impl Runs {
         sorter: impl FnOnce() -> Option<ShardId>,
     ) -> Option<(ShardId, Unsorted)> {
         self.history.poll_unsorted(self.now.order, &self.grain, sorter)
+    }
+
+    /// Whether [`Runs::take_ordered`] may be called.
+    pub(crate) fn takes_ordered(&mut self, disk: &mut Disk) -> bool {
+        self.ordered.has_room(disk)
+    }
+
+    /// Takes those rows of a checkpoint that come in order, and returns the others (G40). With these rows, so many are
+    /// `left` of the checkpoint.
+    pub(crate) fn take_ordered<'a, 'b>(
+        &mut self,
+        rows: &'a [Hashed<'b>],
+        left: u64,
+        disk: &mut Disk,
+    ) -> &'a [Hashed<'b>] {
+        let begin = |expected: Option<u64>| {
+            self.next_id += 1;
+            Writer::new(self.next_id, expected.map_or(left, |rows| rows.min(left)), false, &self.grain)
+        };
+        self.ordered.take(rows, &self.grain, begin, disk)
+    }
+
+    /// No more such rows come. True once all are in runs.
+    pub(crate) fn end_ordered(&mut self) -> bool {
+        self.ordered.close();
+        self.ordered.writers().next().is_none()
+    }
+
+    /// Of all such rows that it has taken.
+    pub(crate) fn ordered_total(&self) -> Total {
+        self.ordered.taken
+    }
+
+    /// One step of a run of such rows that has got its last. Returns what that adds to the entities, unless it did
+    /// nothing.
+    pub(crate) fn write_ordered(&mut self, disk: &mut Disk) -> Option<Total> {
+        match self.ordered.finish(disk)? {
+            (Finishing::Waits, _) => None,
+            (Finishing::Moved, _) => Some(Total::default()),
+            (Finishing::Done(run), total) => {
+                self.push(Run { newest_batch: self.landed, ..*run });
+                Some(total)
+            }
+        }
     }
 
     /// A batch has become this run.
@@ -349,7 +399,8 @@ impl Runs {
     }
 
     fn writers(&self) -> impl Iterator<Item = &Writer> {
-        self.merges.iter().map(|merge| &merge.writer).chain(&self.writer).chain(&self.history.writer)
+        let of_merges = self.merges.iter().map(|merge| &merge.writer);
+        of_merges.chain(&self.writer).chain(&self.history.writer).chain(self.ordered.writers())
     }
 
     /// Whether a run has an id with one of these top bytes.

@@ -198,6 +198,11 @@ impl Total {
         self.sum.add(row.0);
     }
 
+    pub(crate) fn join(&mut self, other: Total) {
+        self.count += other.count;
+        self.sum.join(other.sum);
+    }
+
     /// Many rows cost less together.
     pub(crate) fn add_all<'a>(&mut self, rows: impl Iterator<Item = Row<'a>>) {
         let sum = sum_of(rows.inspect(|_| self.count += 1));

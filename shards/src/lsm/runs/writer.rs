@@ -36,7 +36,7 @@ pub(super) enum Finishing {
 }
 
 impl Writer {
-    /// For so many rows at most.
+    /// Its filter is made for so many rows.
     pub(super) fn new(id: u64, rows: u64, of_merge: bool, grain: &Grain) -> Writer {
         let shape = Shape { record_pages: grain.record_pages.into(), ..Shape::default() };
         Writer {

@@ -546,3 +546,36 @@ fn g34_a_false_match_keeps_no_new_entity_out_of_history_but_a_tombstone_and_a_re
     assert_eq!(shelved.store.counts().history_rows, 0);
     shelved.check();
 }
+
+/// OrderedRowsSkipTheCache.
+#[test]
+fn g40_each_stretch_of_rising_rows_becomes_one_run_whose_filter_tells_others_apart() {
+    let mut shelved = Shelved::new(Grain { page_rows: 16, fan_in: 8, ..grain(300, u64::MAX) });
+    shelved.store = Store::new(100_000, 50, 1, Budget { entities: 1000, ..shelved.store.budget });
+    shelved.store.entities.turn_to_runs();
+    let model = Model::from_iter((0..6010).map(|id| (id, vec![id as u8; id as usize % 40])));
+    let mut ids = Vec::from_iter(model.keys().copied());
+    for stretch in [0..1000, 1010..6010] {
+        ids[stretch].sort_by_key(|id| shelved.store.entities.hash(&name(*id)));
+    }
+    let mut cached = 0;
+    for (at, record) in (0..).step_by(700).zip(ids.chunks(700)) {
+        let mut payload = Vec::new();
+        record.iter().for_each(|id| Row::encode(&name(*id), State::of(Some(&model[id])), &mut payload));
+        cached += shelved.store.take_rows(&payload, 6010 - at).unwrap().count;
+        shelved.tend();
+        shelved.check();
+    }
+    assert!(!shelved.store.entities.runs.end_ordered());
+    shelved.tend();
+    assert!(shelved.store.entities.runs.end_ordered());
+    assert!((1..=10).contains(&cached), "{cached} rows have gone through the cache");
+
+    let Store { entities, .. } = &shelved.store;
+    assert_eq!(entities.runs.ordered_total().count + cached, 6010);
+    assert_eq!(entities.runs.all().len(), 2);
+    let matches = |id: &u128| entities.runs.may_have(&name(*id), entities.hash(&name(*id)));
+    assert!((10_000..30_000).filter(matches).count() < 20);
+    assert_eq!(shelved.walk(), model);
+    assert_eq!(shelved.checkpoint().total, total_of(&model));
+}
