@@ -344,6 +344,38 @@ impl ClusterWorld {
         world
     }
 
+    /// E12, G40: a rebuilt replica takes ten times as many timers over as its cache has records.
+    #[must_use]
+    pub fn timers_taken_over(seed: u64) -> ClusterWorld {
+        let shape = Shape { has_timers: true, checkpoint_bytes: 60 << 10, ..old_shape() };
+        let mut options = ClusterOptions::calm(3, shape);
+        options.senders = false;
+        let mut world = ClusterWorld::format(&options, seed);
+        world.run_until("all serve", 400_000, |world| {
+            world.cluster.leader().is_some() && world.cluster.replicas.iter().all(Replica::is_serving)
+        });
+        let leader = world.cluster.leader().expect("one leads");
+        // The first of them may only tell the client who leads.
+        for account in 1..=81 {
+            let deposit = Op::Deposit { account, amount: 199, extra: 0 };
+            world.submit(&[event(account, EPOCH_NS + shape.ttl_ns / 2, &deposit)]);
+            world.await_answers();
+        }
+        let rebuilt = (leader + 1) % 3;
+        world.down(rebuilt, Down::Process);
+        world.cluster.replicas[rebuilt].rebuild();
+        world.cluster.replicas[rebuilt].expected.doubt = true;
+        world.start(rebuilt);
+        world.wait("it is rebuilt", |world| {
+            let replica = &world.cluster.replicas[rebuilt];
+            replica.seen.taken_over > 0 && replica.is_ready()
+        });
+        let [known, all] = [rebuilt, leader].map(|at| world.cluster.replicas[at].timers());
+        hold!("healing", known == all && all > 40, "G40: it knows {known} of {all} timers");
+        world.finish();
+        world
+    }
+
     /// E12, T6: ten times as many timers as the cache has records, through a restart and at a full table of keys.
     #[must_use]
     pub fn timers_beyond_memory(seed: u64) -> ClusterWorld {

@@ -24,6 +24,11 @@ fn e10_a_passing_leap_neither_fires_nor_parks_a_timer() {
 }
 
 #[test]
+fn e12_g40_a_replica_knows_the_timers_that_it_has_taken_over() {
+    each_seed("e12_g40", 0..10, |seed| drop(ClusterWorld::timers_taken_over(seed)));
+}
+
+#[test]
 fn e12_t6_timers_need_neither_the_cache_nor_a_key() {
     each_seed("e12_t6_timers", 0..20, |seed| drop(ClusterWorld::timers_beyond_memory(seed)));
 }
