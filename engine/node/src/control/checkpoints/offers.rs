@@ -5,8 +5,8 @@
 //! still below a peer's checkpoint. What other peers have is not asked: of five replicas two may be stranded, and each
 //! has nothing for the other.
 //!
-//! Peers keep their logs for a replica that lags (E4), so standing still below their checkpoint says little by itself. A
-//! take-over copies all entities. It therefore begins soon only once a peer has refused a slot (E20).
+//! Peers keep their logs for a replica that lags (E4), so standing still below their checkpoint says little by itself.
+//! A take-over copies all entities. It therefore begins soon only once a peer has refused a slot (E20).
 
 use alloc::collections::BTreeMap;
 
