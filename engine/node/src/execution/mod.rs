@@ -208,8 +208,13 @@ impl Execution {
         let running = self.running.iter().flatten().map(|stripe| (stripe.events, stripe.names_bytes));
         room.takes_outcomes(
             running.chain(next.stripes.iter().map(|stripe| (stripe.events, stripe.names_bytes()))),
-            self.running.iter().all(VecDeque::is_empty),
+            self.runs_no_stripe(),
         )
+    }
+
+    /// Whether every stripe that the shards were given is published.
+    pub(crate) fn runs_no_stripe(&self) -> bool {
+        self.running.iter().all(VecDeque::is_empty)
     }
 
     /// Gives the shards a slot. They take their part of a checkpoint after it if it says so.

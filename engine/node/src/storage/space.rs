@@ -290,6 +290,11 @@ impl Room {
         self.promised_to_admitted = 0;
     }
 
+    /// Every stripe that ran has given its outcomes. Their room is spare again, even if no further stripe comes (U14).
+    pub(crate) fn end_running(&mut self) {
+        self.promised_to_running = 0;
+    }
+
     /// Whether a transaction waits for the next measure.
     pub(crate) fn is_stale(&self) -> bool {
         self.is_stale

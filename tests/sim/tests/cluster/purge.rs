@@ -1,8 +1,8 @@
 //! Purges among all other faults (U14).
 
 use assize_sim::cluster::runner::{Kind, STEPS};
-use assize_sim::cluster::scenario;
-use assize_sim::seeds::cases;
+use assize_sim::cluster::{ClusterWorld, scenario};
+use assize_sim::seeds::{cases, each_seed};
 
 #[test]
 fn u14_a_purge_deletes_nothing_that_is_needed() {
@@ -16,4 +16,9 @@ fn u14_a_purge_deletes_nothing_that_is_needed() {
         }
         assert!(done > 0, "no purge has ended in {kind:?}");
     }
+}
+
+#[test]
+fn u14_a_purge_ends_on_an_idle_follower_that_has_caught_up() {
+    each_seed("u14_a_purge_ends", 0..10, |seed| drop(ClusterWorld::purged_after_catching_up(seed)));
 }
