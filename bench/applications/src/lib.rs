@@ -11,6 +11,7 @@ mod flood;
 mod payments;
 pub mod terminals;
 pub mod tickets;
+mod times;
 pub mod tpcc;
 mod transfers;
 
@@ -24,6 +25,7 @@ use ledger::Ledger;
 
 use company::Company;
 use terminals::run;
+pub use times::Times;
 use transfers::{Accounts, IdOrder, Load, Pace, Transfers};
 
 /// Adds TPC-C, or else the ledger. The compiler keeps a domain's overflow checks only if the crate that registers it
@@ -122,7 +124,7 @@ impl Drive {
         }
         let company = || Company::new(size.try_into().expect("fewer warehouses"), 100, fastrand::u64(..));
         let mut payments = matches!(step, Step::Payments).then(|| payments::Payments::open(client, size));
-        let mut times = Vec::new();
+        let mut times = Times::new();
         let began = Instant::now();
         match step {
             Step::Populate => company().populate(client),
@@ -148,17 +150,14 @@ impl Drive {
                 };
             }
             Step::Statements => {
-                times = (0..count).map(|at| statement(client, Uuid((at % size).into()))).collect()
+                (0..count).for_each(|at| times.add(statement(client, Uuid((at % size).into()))));
             }
         }
-        let rate: f64 = times.len() as f64 / began.elapsed().as_secs_f64();
+        let rate: f64 = times.count() as f64 / began.elapsed().as_secs_f64();
         if let Step::Transfers = step {
             accounts.audit(client, after + count);
         }
-        times.sort_unstable();
-        let [p50, p99] =
-            [50, 99].map(|at| times.get(times.len() * at / 100).map(|time| time.as_secs_f64() * 1e3));
-        let longest = times.last().map(|time| time.as_secs_f64() * 1e3);
+        let [p50, p99, longest] = [0.5, 0.99, 1.0].map(|share| times.ms_at(share));
         println!(
             "{}",
             serde_json::json!({"events/s": rate, "p50 ms": p50, "p99 ms": p99, "max ms": longest})
@@ -192,6 +191,11 @@ fn statement(client: &mut Client, account: Uuid) -> Duration {
     let (domain, mut lines, began) =
         (Typed::<Ledger>::of_version(1).expect("it has that"), 0, Instant::now());
     client.scan(&domain, &mut scan, |_, _| lines += 1).expect("the cluster answers").expect("a page");
-    assert_eq!(lines, 100, "too few transfers for a statement");
+    if lines < 100 {
+        eprintln!(
+            "account {account} has {lines} lines, and a statement needs 100: make more transfers first"
+        );
+        std::process::exit(1);
+    }
     began.elapsed()
 }

@@ -7,6 +7,8 @@ use assize_client::{Client, NewEvent, Outcome, QUERY_LOST, QueryAnswer};
 use assize_domain::{DomainId, Payload};
 use assize_typed::{Logic, Typed};
 
+use crate::times::Times;
+
 /// What a terminal sends, and how that must end.
 pub enum Call<L> {
     /// An event.
@@ -61,8 +63,8 @@ pub fn run<L: Logic>(
     client: &mut Client,
     (terminals, rate): (usize, Option<u32>),
     calls: impl Iterator<Item = Call<L>>,
-) -> Vec<Duration> {
-    let (mut events, mut queries, mut times) = (HashMap::new(), HashMap::new(), Vec::new());
+) -> Times {
+    let (mut events, mut queries, mut times) = (HashMap::new(), HashMap::new(), Times::new());
     let (mut calls, began) = ((0..).zip(calls).peekable(), Instant::now());
     while calls.peek().is_some() || events.len() + queries.len() > 0 {
         let now = Instant::now();
@@ -91,7 +93,7 @@ pub fn run<L: Logic>(
                 matches!(&done.outcome, Outcome::Answered(answer) if answer.took_effect() == applies),
                 "{done:?}"
             );
-            times.push(now - since);
+            times.add(now - since);
         }
         while let Some((number, read)) = client.poll_read() {
             let answer: Option<QueryAnswer> = read[0].state.as_deref().and_then(QueryAnswer::parse);
@@ -102,7 +104,7 @@ pub fn run<L: Logic>(
                 continue;
             }
             assert!(answer.as_ref().is_some_and(|answer| !answer.response.is_empty()), "{answer:?}");
-            times.push(now - since);
+            times.add(now - since);
         }
     }
     times

@@ -104,7 +104,7 @@ impl TicketLoad {
             let calls = numbers.by_ref().take_while(|_| Instant::now() < end);
             let times =
                 terminals::run(client, (self.terminals, None), calls.map(|at| Call::Applied(put(at, 1))));
-            println!("{}", serde_json::json!({"from": from, "to": unix_s(), "events": times.len()}));
+            println!("{}", serde_json::json!({"from": from, "to": unix_s(), "events": times.count()}));
         }
     }
 }

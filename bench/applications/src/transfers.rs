@@ -10,6 +10,7 @@ use clap::ValueEnum;
 use ledger::{Account, Answer, Figures, Ledger, Leg, Limit, NewAccount, Transfer};
 
 use crate::terminals::{ask_all, event, submit};
+use crate::times::Times;
 
 /// The order of the transfers' ids.
 #[derive(Clone, Copy, ValueEnum)]
@@ -125,13 +126,13 @@ pub(crate) trait Load {
         numbers: std::ops::Range<u32>,
         pace: Pace,
         mut passed: impl FnMut(),
-    ) -> Vec<Duration> {
+    ) -> Times {
         let began = Instant::now();
         let all = numbers.len();
-        let mut times = Vec::new();
+        let mut times = Times::new();
         let mut due_times = VecDeque::new();
         let mut numbers = (0..).zip(numbers).peekable();
-        while times.len() < all {
+        while times.count() < all {
             let now = Instant::now();
             let due =
                 |sent: u32| pace.rate.map_or(now, |rate| began + Duration::from_secs(sent.into()) / rate);
@@ -143,15 +144,15 @@ pub(crate) trait Load {
             }
             let done = client.poll(Duration::from_millis(1)).expect("the client waits");
             let now = Instant::now();
-            let tenths = 10 * times.len() / all;
+            let tenths = 10 * times.count() / all;
             for (done, since) in done.iter().zip(due_times.drain(..done.len())) {
                 assert!(
                     matches!(&done.outcome, Outcome::Answered(answer) if answer.took_effect()),
                     "{done:?}"
                 );
-                times.push(now - since);
+                times.add(now - since);
             }
-            (tenths..10 * times.len() / all).for_each(|_| passed());
+            (tenths..10 * times.count() / all).for_each(|_| passed());
         }
         times
     }
