@@ -72,5 +72,5 @@ pub use rehearsal::Rehearsal;
 pub use shard::{Shard, ShardConfig};
 pub use stripe_bytes::StripeBytes;
 pub use timers::{DueEvent, TimerIndex, TimerTrouble};
-pub use warden::{KeyLifetime, KeysAt, SavedKeys, StoredTable, TablePiece};
+pub use warden::{KeyLifetime, KeysAt, RingUse, SavedKeys, StoredTable, TablePiece};
 pub use work::Work;

@@ -71,7 +71,7 @@ use crate::registrar::{ReadAnswer, ReadRequest};
 use crate::rehearsal::Rehearsal;
 use crate::sources::Sources;
 use crate::timers::TimerIndex;
-use crate::warden::{KeyLifetime, Slice, Warden};
+use crate::warden::{KeyLifetime, RingUse, Slice, Warden};
 use crate::work::Work;
 use crate::{DueEvent, Store};
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
@@ -598,6 +598,12 @@ impl Shard {
     #[must_use]
     pub fn keys_free(&self) -> u64 {
         self.warden.capacity().saturating_sub(self.warden.live_keys())
+    }
+
+    /// How far its ring of keys is used.
+    #[must_use]
+    pub fn ring_use(&self) -> RingUse {
+        self.warden.ring_use()
     }
 
     /// Panics when a promise at the head of this file, or of a component, is broken.

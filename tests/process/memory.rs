@@ -1,19 +1,21 @@
 //! State that outgrows memory (G1 to G21): replicas with the least memory that they can be given, and many times as
 //! much state.
 
-use std::time::Duration;
+use std::path::Path;
+use std::time::{Duration, Instant};
 
 use assize_client::{AnswerOwned, Client, NewEvent, Options};
 use assize_inventory::InventoryEvent;
 use assize_wire::EventKey;
 use assize_wire::outcome::Status;
+use rustix::thread::{Pid, sched_getaffinity};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Running};
 use crate::ctl::backup::{folder, path};
 use crate::ctl::{ctl, ctl_document, ctl_json};
 use crate::decay::decay;
-use crate::engine::{Engine, client_of};
+use crate::engine::{DEADLINE, Engine, client_of};
 use crate::faces::{ask, ask_until, post};
 use crate::load::{WAREHOUSE, adjust, inventory, item_of, quantities_of};
 use crate::site::{Settings, Site, text};
@@ -164,6 +166,44 @@ fn g33_a_start_takes_the_memory_for_keys_only_if_it_is_told_to() {
     let eager_mib = peak_kib(&eager) >> 10;
     assert!(lazy_mib < 200 && eager_mib >= 256, "{lazy_mib} MiB, and {eager_mib} MiB with prefault");
     shop.check(&mut eager.client());
+}
+
+fn until_some<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    let began = Instant::now();
+    loop {
+        if let Some(found) = look() {
+            return found;
+        }
+        assert!(began.elapsed() < DEADLINE, "it never came that {what}");
+        std::thread::yield_now();
+    }
+}
+
+#[test]
+fn g41_a_helper_on_a_spare_cpu_takes_the_pages_of_the_next_keys() {
+    let cpus = assize::doctor::allowed_cpus();
+    let cpu = cpus.first().unwrap().0;
+    let site = small_site(Settings::with_checkpoints(vec![vec![0]]));
+    let core = format!("pin = true\ncontrol = {cpu}\nassignments = [{{ cpu = {cpu}, shards = [0] }}]");
+    site.more.replace(format!("[memory]\nkeys = \"24MiB\"\n[cores]\n{core}\n"));
+    let engine = site.start();
+    let mut shop = Shop::open(&mut engine.client(), 100);
+    if cpus.len() > 1 {
+        let read = |task: &Path, file: &str| std::fs::read_to_string(task.join(file)).unwrap_or_default();
+        let helper = until_some("the helper has left its core's CPU", || {
+            let tasks = std::fs::read_dir(format!("/proc/{}/task", engine.id())).unwrap();
+            let mut tasks = tasks.map(|task| task.unwrap().path());
+            let helper = tasks.find(|task| read(task, "comm") == "fresh-pages\n")?;
+            let thread = Pid::from_raw(helper.file_name()?.to_str()?.parse().ok()?);
+            (!sched_getaffinity(thread).unwrap().is_set(cpu as usize)).then_some(helper)
+        });
+        let page_faults = || read(&helper, "stat").split(' ').nth(9).unwrap().parse::<u32>().unwrap();
+        let before = page_faults();
+        // These keys fill half of the ring. So at least two huge pages ahead of them are left for the helper.
+        shop.age(&mut engine.client(), 190_000);
+        until_some("it has taken those pages", || (page_faults() >= before + 2).then_some(()));
+    }
+    engine.stop();
 }
 
 #[test]

@@ -135,6 +135,11 @@ impl Core {
         (self.out.tally.effort, self.execution.shards.iter().map(assize_shards::Shard::effort))
     }
 
+    /// How far the ring of keys of each of its shards is used.
+    pub fn ring_uses(&self) -> impl ExactSizeIterator<Item = assize_shards::RingUse> {
+        self.execution.shards.iter().map(assize_shards::Shard::ring_use)
+    }
+
     /// What this core is at.
     #[must_use]
     pub fn gauges(&self) -> CoreGauges {

@@ -31,13 +31,13 @@ use super::pinning::{on_near_cpus, pin};
 use crate::config::{Agreed, Config, Idle};
 use crate::doing::{Cores, Doing};
 use crate::huge_pages::with_prefaults;
-use crate::reactor::{self, DISK_TAG, Failure, IdlePolicy, Network};
+use crate::reactor::{self, DISK_TAG, Failure, FreshPages, IdlePolicy, Network};
 use crate::reactor::{Mailbox, Notice, Parker, ReactorParts};
 
 /// What a core's thread is given.
 pub(super) struct CoreThread {
-    /// The CPU to pin it to.
-    pub(super) cpu: Option<u32>,
+    /// The CPUs of all cores of the replica, by number.
+    pub(super) cpus_of_cores: Vec<u32>,
     /// The data directory.
     pub(super) data: PathBuf,
     /// How its files are written.
@@ -66,7 +66,7 @@ impl CoreThread {
     /// Starts it.
     pub(super) fn start(self, plan: CorePlan) -> io::Result<Worker> {
         let CoreThread {
-            cpu,
+            cpus_of_cores,
             data,
             device,
             journal,
@@ -81,6 +81,7 @@ impl CoreThread {
         } = self;
         let id = plan.id;
         let cores = &plan.config.cores;
+        let cpu = cores.pin.then(|| cpus_of_cores[usize::from(id.0)]);
         let spin = match cores.idle {
             Idle::Park => Duration::ZERO,
             Idle::Spin => Duration::from_micros(cores.spin_us.into()),
@@ -92,6 +93,7 @@ impl CoreThread {
             if assize_module::HAS_COMPILER { thread.stack_size(assize_module::STACK_BYTES) } else { thread };
         crew::spawn_as(thread, move || {
             let pinned = cpu.and_then(pin);
+            let spare_cpus = pinned.as_ref().and_then(|pinned| pinned.spare_cpus(&cpus_of_cores));
             let _stack = crate::last_event::SignalStack::widen();
             let doing = plan.show_doing(&peers);
             let others = peers.len() as u32 - 1;
@@ -135,6 +137,7 @@ impl CoreThread {
                 board,
                 hold,
                 tap,
+                fresh_pages: spare_cpus.and_then(FreshPages::start),
             });
         })
     }

@@ -11,6 +11,17 @@ pub(super) struct Pinned {
     near: CpuSet,
 }
 
+impl Pinned {
+    /// The near CPUs that none of the replica's cores has. None if there is no such CPU.
+    pub(super) fn spare_cpus(&self, cpus_of_cores: &[u32]) -> Option<CpuSet> {
+        let mut spare = self.near;
+        for cpu in cpus_of_cores.iter().map(|cpu| *cpu as usize).filter(|cpu| *cpu < CpuSet::MAX_CPU) {
+            spare.unset(cpu);
+        }
+        (spare.count() > 0).then_some(spare)
+    }
+}
+
 /// Pins the calling thread, or warns that it cannot.
 pub(super) fn pin(cpu: u32) -> Option<Pinned> {
     let near = allowed_near(cpu);

@@ -482,7 +482,7 @@ fn run(
             logic,
         };
         let thread = CoreThread {
-            cpu: config.cores.pin.then(|| cpus[usize::from(id.0)]),
+            cpus_of_cores: cpus.clone(),
             data: directory.root().to_owned(),
             device: device.clone(),
             journal: journals.next(),

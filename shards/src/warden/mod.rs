@@ -37,6 +37,7 @@ mod tests;
 use alloc::collections::VecDeque;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use ahash::RandomState;
 use assize_wire::canary::{self, Canary};
@@ -111,6 +112,15 @@ pub struct Warden {
     flagged: u64,
     /// What a checkpoint that is being taken still wants.
     saving: Option<Saving>,
+}
+
+/// Where a ring of keys lies in memory, so that its pages can be taken ahead of the keys (G41).
+#[derive(Clone, Debug)]
+pub struct RingUse {
+    /// Of all its bytes.
+    pub addresses: Range<usize>,
+    /// The next key goes behind so many of them.
+    pub used_bytes: usize,
 }
 
 /// What the Warden has under a key.
@@ -229,6 +239,12 @@ impl Warden {
             (self.live, self.now) = (self.first_live(now), now);
         }
         (self.lifetime, self.expired_before) = (self.lifetime.changed_to(ttl_ns, now), self.live);
+    }
+
+    pub(crate) fn ring_use(&self) -> RingUse {
+        let Range { start, end } = self.ring.as_ptr_range();
+        let used_bytes = (self.next - self.lap) as usize * size_of::<[u64; ENTRY_WORDS]>();
+        RingUse { addresses: start.addr()..end.addr(), used_bytes }
     }
 
     /// How long keys live.
