@@ -301,6 +301,8 @@ pub enum ToControl {
         /// Which of the two.
         is_own: bool,
     },
+    /// Too few peers still have the digests that a shard waits for (E20).
+    CopiesGone,
     /// Timers wait, and only a slot moves stream time that is ahead of the clocks (E11).
     TimeWanted,
     /// A shard published its stripe of this slot.

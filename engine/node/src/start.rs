@@ -122,6 +122,7 @@ impl Core {
         let Sizes { limits, room, bound } = sizing.for_domains(&domains, &layout);
         let step_events = layout.step_events(config.step_events);
         let outcomes = OutcomeStream::new(logs.outcomes, index, stored, greeting.warden_ttl_ns);
+        let log_from = accepts.keys().next().map_or(tip.slot, |first| Slot(first.0 - 1));
         let accepts = if control.is_some() { accepts } else { BTreeMap::new() };
         let logs = (logs.stripes, logs.parts, logs.keys, logs.runs);
         let mut storage = Storage::new(logs, outcomes, stripes, retention, room, accepts);
@@ -134,8 +135,9 @@ impl Core {
         }
         let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);
         let lifetime = shards.first().map_or(KeyLifetime::of(ttl_ns), Shard::key_lifetime);
-        let control =
+        let mut control =
             control.map(|start| start.build(&members, own.1, &domains, logic, mark, quarantine.is_some()));
+        control.iter_mut().for_each(|control| control.handle_kept_log(log_from));
         let mut out = Outbox::new(id);
         storage.former.release(&[], &mut out);
         if control.is_some() {

@@ -39,7 +39,9 @@ pub(crate) fn mark_unreadable(file: &ConfigFile, has: Speaks) -> bool {
         Agreed::decode_for(has, &superblock.parameters).is_ok_and(has_peers)
             && !superblock.guards
             && lock_of(&superblock.parameters) >= EngineVersion::V8
-            && superblock.quarantine.is_none_or(|quarantine| quarantine.is_of_disk())
+            && superblock
+                .quarantine
+                .is_none_or(|quarantine| quarantine.is_of_disk() && quarantine != Quarantine::UNREADABLE)
     };
     super::superblock_in(&file.config.data_directory).is_some_and(|superblock| may(&superblock))
         && change(file, has, |superblock, _| Ok(superblock.quarantine.replace(Quarantine::UNREADABLE)))

@@ -138,9 +138,16 @@ impl Log {
 
 /// For whoever repairs records (E6).
 impl Log {
-    /// From now on a read that fails comes from [`Log::poll_suspect`], and waits for [`Log::resume`].
+    /// From now on a read that fails comes from [`Log::poll_suspect`], and waits for [`Log::resume`]. Not so in a
+    /// frozen log.
     pub fn await_repairs(&mut self) {
-        self.reads.is_repaired = true;
+        self.reads.is_repaired = !self.is_frozen;
+    }
+
+    /// Whether none of its writes reaches the device, so that nobody can repair it (E14).
+    #[must_use]
+    pub fn is_frozen(&self) -> bool {
+        self.is_frozen
     }
 
     /// As [`Log::read_blocks`], for blocks that have failed their reader's own check.

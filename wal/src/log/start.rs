@@ -101,7 +101,7 @@ pub struct LogStart {
     pub listed: Vec<(SegmentId, RecordLocation)>,
     /// Accepted-through as recovered.
     pub mark: Mark,
-    /// Nothing of it reaches the device (E14).
+    /// Only its reads reach the device (E14).
     pub is_frozen: bool,
 }
 

@@ -30,6 +30,7 @@ mod checkpoint;
 mod decisions;
 mod evidence;
 mod gap;
+mod kept;
 mod report;
 mod scan;
 mod skim;
@@ -46,6 +47,7 @@ use assize_wire::{Ballot, EventKey, Hash, Incarnation, LogId, Slot, StripeId};
 pub use checkpoint::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredTable, cover_keys};
 pub use decisions::{LogDecision, SlotDecision};
 pub use gap::{Gap, GapIn};
+pub use kept::KeptSlot;
 pub use report::{Loss, RecoveryError};
 pub use scan::{LogScan, ScannedRecord};
 pub use slots::{Damage, DamagedSlot, RecoveredSlot};
@@ -145,6 +147,8 @@ pub struct Recovered {
     pub may_be_only_copy: bool,
     /// The logs that stay as they are, with their cuts, because this start cannot use them (E14).
     pub frozen: Vec<LogCut>,
+    /// Where outcomes lie in those logs. Only peers are told of them (E19).
+    pub frozen_outcomes: OutcomeIndex,
     /// The incarnation that begins.
     pub incarnation: Incarnation,
     /// Every log found or known, ascending.
@@ -154,6 +158,8 @@ pub struct Recovered {
     pub checkpoint: Option<RecoveredCheckpoint>,
     /// Every record of a Warden's keys, of whichever checkpoint.
     pub keys: Vec<KeysRecord>,
+    /// The slots through the checkpoint's that the logs still have, without a gap. Only with peers.
+    pub kept: Vec<KeptSlot>,
     /// The accepted slots above the checkpoint, without a gap.
     pub accepted: Vec<RecoveredSlot>,
     /// The slot through which all are known chosen: not above the accepted ones, nor below the checkpoint. A single
@@ -323,10 +329,9 @@ pub fn judge(
             RecoveryError::Lost { losses }
         });
     }
-    let mut outcomes = OutcomeIndex::default();
-    for record in scans.iter().filter(|scan| !begins_anew(scan)).flat_map(|scan| &scan.records) {
-        outcomes.insert(&record.header.entry, record.location);
-    }
+    let outcomes = outcomes_in(scans.iter().filter(|scan| !begins_anew(scan)));
+    let frozen_outcomes = outcomes_in(scans.iter().filter(|_| is_frozen));
+    let kept = at.filter(|_| has_peers).map(|at| kept::find(&scans, at, &walked.stripes, parse));
     let below = at.map_or(Slot::ZERO, |at| at.slot);
     let of_checkpoint = at.map_or(Mark::default(), |at| Mark { ballot: at.ballot, slot: at.slot });
     let marks = walked.accepted.iter().map(|slot| Mark { ballot: slot.ballot, slot: slot.slot });
@@ -336,6 +341,7 @@ pub fn judge(
     Ok(Recovered {
         declared: superblock.declared.clone(),
         frozen: superblock.cuts.iter().filter(|cut| is_frozen && !peers.repair(cut.log)).copied().collect(),
+        frozen_outcomes,
         may_be_only_copy: superblock.guards || superblock.quarantine.is_some_and(|found| found.keeps_disk()),
         incarnation: Incarnation(superblock.incarnation.0 + 1),
         logs: scans
@@ -350,12 +356,21 @@ pub fn judge(
         to_remember,
         to_remember_certain,
         doubtful,
+        kept: kept.unwrap_or_default(),
         accepted: walked.accepted,
         damaged: walked.damaged,
         stripes: walked.stripes,
         ballot_max: evidence.ballot_max,
         outcomes,
     })
+}
+
+fn outcomes_in<'a>(scans: impl Iterator<Item = &'a LogScan>) -> OutcomeIndex {
+    let mut outcomes = OutcomeIndex::default();
+    for record in scans.flat_map(|scan| &scan.records) {
+        outcomes.insert(&record.header.entry, record.location);
+    }
+    outcomes
 }
 
 /// Every log that is there or known, ascending. What is there is flushed before anything is read (L5).

@@ -99,10 +99,10 @@ impl Quarantine {
         self.is_rebuild() || self.kind == QuarantineKind::Damage && self.expected == ON_DISK
     }
 
-    /// Whether a replica that was running has met a bad block. Nothing puts in doubt what it has computed (E19).
+    /// Whether the replica has met a bad block, as it ran or at a start. What it has computed still holds (E19).
     #[must_use]
     pub fn is_of_disk(&self) -> bool {
-        self.ends_by_take_over() && !self.is_rebuild() && *self != Quarantine::UNREADABLE
+        self.ends_by_take_over() && !self.is_rebuild()
     }
 
     /// Whether the log is in question and not the machine: then the disk must stay as it is (N13).

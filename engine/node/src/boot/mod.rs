@@ -43,7 +43,7 @@ pub struct CoreStart {
     pub(crate) tip: LogTip,
     /// Stripes of the core's shards in whatever log.
     pub(crate) stripes: Stripes,
-    /// Where the accept records lie of the slots above the checkpoint.
+    /// Where the accept records lie of the slots above the checkpoint, and of those that are kept below it.
     pub(crate) accepts: BTreeMap<Slot, RecordLocation>,
     /// Accepted through here.
     pub(crate) mark: Mark,
@@ -61,21 +61,31 @@ impl CoreStart {
     ) -> CoreStart {
         let stored = layout.owned_by(core).into_iter();
         let mut stripes = Stripes::default();
+        for slot in &recovered.kept {
+            for (id, location) in slot.stripes.iter().filter(|(id, _)| layout.owner(id.shard) == core) {
+                stripes.recovered(*id, slot.ballot, *location);
+                stripes.handle_chosen(*id, slot.slot);
+            }
+        }
         for slot in &recovered.accepted {
             let own = slot.stripes.iter().filter(|(id, _)| layout.owner(id.shard) == core);
             // None was sealed under a higher ballot than the slot that names it was accepted under.
             own.for_each(|(id, location)| stripes.recovered(*id, slot.ballot, *location));
         }
+        let kept = recovered.kept.iter().map(|slot| (slot.slot, slot.location));
+        let accepted = recovered.accepted.iter().map(|slot| (slot.slot, slot.location));
+        let outcomes =
+            if recovered.frozen.is_empty() { &recovered.outcomes } else { &recovered.frozen_outcomes };
         CoreStart {
             logs: CoreLogs::open(core, &layout.owned_by(core), identity, tuning, recovered),
-            index: recovered.outcomes.clone(),
+            index: outcomes.clone(),
             stored: stored.map(|shard| (shard, recovered.outcomes.last(shard).unwrap_or_default())).collect(),
             retention: Retention::recovered(LogIds::of(core), recovered),
             former: FormerLogs::new(layout, identity, recovered),
             checkpoints: CheckpointsStart::new(&layout.owned_by(core), recovered),
             tip: tip(recovered),
             stripes,
-            accepts: recovered.accepted.iter().map(|slot| (slot.slot, slot.location)).collect(),
+            accepts: kept.chain(accepted).collect(),
             mark: recovered.mark,
         }
     }

@@ -93,6 +93,12 @@ impl Control {
         None
     }
 
+    /// At a start: the log has every slot above this one (E21).
+    pub(crate) fn handle_kept_log(&mut self, above: Slot) {
+        self.docket.handle_kept_log(above);
+        self.coordinator.handle_kept_log(above);
+    }
+
     /// The Docket goes by a newer list: so does everything else.
     fn adopt(&mut self, list: ChosenList, at: &Standing, out: &mut Outbox) {
         let (own, members) = (at.greeting.replica, list.summary());

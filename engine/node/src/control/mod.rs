@@ -218,6 +218,7 @@ impl Control {
                     self.coordinator.handle_working();
                 }
             }
+            ToControl::CopiesGone => self.coordinator.handle_slot_gone(),
             ToControl::TimeWanted => {
                 self.wants_time =
                     self.logic.engine() >= EngineVersion::V8 && self.docket.tip_time().0 > at.now.wall_ns

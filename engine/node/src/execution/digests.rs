@@ -10,6 +10,7 @@ use assize_wire::{ByReplica, Hash, ReplicaId, ShardId, Slot};
 use super::Execution;
 use super::old_digests::Question;
 use crate::limits::COPIES_ASK_NS;
+use crate::messages::ToControl;
 use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
@@ -105,7 +106,8 @@ impl Execution {
         let published = self.shards[seat].clerk().published();
         let mut copies: Vec<(Slot, Hash)> = Vec::new();
         for slot in (first.0..=through.0).map(Slot) {
-            if slot <= published {
+            // A start that has met damage has published nothing, but an earlier one has.
+            if slot <= published || at.quarantine.is_some() && outcomes.stores(shard, slot) {
                 self.old_digests[seat].ask(from, slot, Question { found: None, tell: true });
             } else if let Some(digest) = self.shards[seat].clerk().own_digest(slot)
                 && at.quarantine.is_none()
@@ -158,6 +160,7 @@ impl Execution {
         let left = at.members.voters.iter().filter(has).count();
         if left < usize::from(at.members.copies) && !core::mem::replace(&mut asked.gone_told, true) {
             out.notify(Notice::CopiesGone { slot, shard });
+            out.send_control(at, ToControl::CopiesGone);
         }
     }
 

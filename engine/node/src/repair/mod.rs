@@ -107,6 +107,10 @@ impl Repair {
             );
             self.job.iter_mut().for_each(|job| job.handle_blocks(id, &blocks));
         }
+        if storage.outcomes.log.is_frozen() {
+            // A repair would not reach the disk (E14).
+            self.suspects.clear();
+        }
         self.look_at_damaged(storage, at, out);
         let mut any = false;
         while let Some(mut job) = self.job.take().or_else(|| self.suspects.pop_front().map(Job::new)) {

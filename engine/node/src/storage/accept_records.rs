@@ -16,7 +16,7 @@ use super::{ReadFor, Storage};
 /// On the core that runs the Docket.
 #[derive(Debug, Default)]
 pub(super) struct AcceptRecords {
-    /// Of the slots above the last checkpoint.
+    /// Of the slots whose log is kept.
     places: BTreeMap<Slot, RecordLocation>,
     /// Manifests that a peer is to be sent, while they are read.
     fetching: Vec<Fetching>,

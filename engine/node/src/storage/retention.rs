@@ -14,7 +14,7 @@ use alloc::collections::BTreeMap;
 use assize_wal::recovery::KeysRecord;
 use assize_wal::{RecordLocation, Recovered, SegmentId};
 use assize_wire::canary::{self, Canary};
-use assize_wire::{ShardId, Slot, StreamTime};
+use assize_wire::{ShardId, Slot, StreamTime, StripeId};
 
 use super::LogIds;
 
@@ -36,10 +36,10 @@ impl Retention {
         let unsure = recovered.damaged.iter().chain(&recovered.doubtful);
         let damaged = unsure.filter_map(|slot| slot.found.as_ref());
         for slot in recovered.accepted.iter().chain(damaged) {
-            let stripes = slot.stripes.iter().map(|(_, location)| *location);
-            for location in stripes.chain([slot.location]).filter(|location| location.log == ids.stripes) {
-                retention.note_slot(location.segment, slot.slot);
-            }
+            retention.note_records(ids, slot.slot, slot.location, &slot.stripes);
+        }
+        for slot in &recovered.kept {
+            retention.note_records(ids, slot.slot, slot.location, &slot.stripes);
         }
         for chunk in recovered.outcomes.iter().filter(|chunk| chunk.location.log == ids.outcomes) {
             retention.note_outcomes(chunk.location.segment, chunk.last, chunk.time);
@@ -48,6 +48,20 @@ impl Retention {
             retention.note_keys(keys);
         }
         retention
+    }
+
+    /// Notes those records of a slot that lie in these logs.
+    fn note_records(
+        &mut self,
+        ids: LogIds,
+        slot: Slot,
+        accept: RecordLocation,
+        stripes: &[(StripeId, RecordLocation)],
+    ) {
+        let stripes = stripes.iter().map(|(_, location)| *location);
+        for location in stripes.chain([accept]).filter(|location| location.log == ids.stripes) {
+            self.note_slot(location.segment, slot);
+        }
     }
 
     /// A stripe or the accept record of this slot lies there.

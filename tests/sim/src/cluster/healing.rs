@@ -7,7 +7,7 @@ use assize_shards::{Budget, Grain};
 use assize_wal::follow::read_record;
 use assize_wal::memory::Random;
 use assize_wal::recovery::{Peers, ScannedRecord, scan_log};
-use assize_wal::{Entry, RecordLocation};
+use assize_wal::{Entry, Quarantine, RecordLocation};
 use assize_wire::{CoreId, EngineVersion, Slot};
 
 use super::options::ClusterOptions;
@@ -178,6 +178,46 @@ impl ClusterWorld {
     /// E19: the same while replica 2 is down, and has missed a checkpoint.
     #[must_use]
     pub fn runs_lost_beside_an_absent_replica(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::with_a_missed_checkpoint(seed);
+        world.lose_runs_of_two();
+        world.await_a_quarantine();
+        world.start(2);
+        world.await_both_rebuilt();
+        world
+    }
+
+    /// E19, E21: the same where the starts of both have met the damage.
+    #[must_use]
+    pub fn starts_damaged_beside_an_absent_replica(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::with_a_missed_checkpoint(seed);
+        (0..2).for_each(|at| world.down(at, Down::Power));
+        world.lose_runs_of_two();
+        for at in 0..2 {
+            // As the engine does when it cannot read a run's summary (E14).
+            world.cluster.replicas[at].mark(Quarantine::UNREADABLE);
+            world.start(at);
+        }
+        world.pass(SECOND_NS);
+        world.start(2);
+        world.await_both_rebuilt();
+        world
+    }
+
+    /// E21: both others restart while replica 2 is down. It needs no take-over.
+    #[must_use]
+    pub fn both_restart_beside_an_absent_replica(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::with_a_missed_checkpoint(seed);
+        (0..2).for_each(|at| world.bounce(at));
+        let before = world.cluster.replicas[2].seen.taken_over;
+        world.start(2);
+        world.finish();
+        let is_copied = world.cluster.replicas[2].seen.taken_over > before;
+        hold!("healing", !is_copied, "E21: it has copied a checkpoint, though its peers had the log");
+        world
+    }
+
+    /// Replica 2 is down, and the others have taken a checkpoint since.
+    fn with_a_missed_checkpoint(seed: u64) -> ClusterWorld {
         let mut world = ClusterWorld::aged(old_shape(), seed);
         world.down(2, Down::Power);
         let missed = world.cluster.replicas[0].watermarks().formed;
@@ -185,10 +225,6 @@ impl ClusterWorld {
             let is_newer = |core: &Core| core.control_gauges().is_some_and(|it| it.checkpoint > missed);
             world.cluster.replicas[..2].iter().all(|replica| replica.cores.iter().any(is_newer))
         });
-        world.lose_runs_of_two();
-        world.await_a_quarantine();
-        world.start(2);
-        world.await_both_rebuilt();
         world
     }
 

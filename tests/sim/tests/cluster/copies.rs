@@ -30,20 +30,30 @@ fn c4_who_starts_below_its_peers_checkpoint_is_told_what_was_published() {
 #[test]
 fn c4_who_can_not_be_told_any_more_says_that_it_must_be_rebuilt() {
     each_seed("c4_who_can_not_be_told", 0..4, |seed| {
-        let shape = Shape {
-            shards: 2,
-            checkpoint_bytes: 1 << 20,
-            segment_bytes: 64 << 10,
-            ttl_ns: 100_000_000,
-            ..Shape::smallest()
-        };
-        let mut world = behind(seed, shape, 3);
+        let mut world = behind(seed, with_a_short_ttl(), 3);
         world.start(0);
         world.run_until("replica 0 says that it must be rebuilt", 200_000, |world| {
             world.cluster.replicas[0].seen.copies_gone > 0
         });
         world.run(1000);
         world.finish_without(Some(0));
+    });
+}
+
+#[test]
+fn e20_who_can_not_be_told_any_more_takes_a_checkpoint_over_soon() {
+    each_seed("e20_who_can_not_be_told", 0..4, |seed| {
+        let mut world = behind(seed, with_a_short_ttl(), 3);
+        // A take-over writes to that log, and ends with a restart.
+        world.cluster.replicas[0].disk.stuck_log = None;
+        world.restart_again();
+        world.start(0);
+        world.run_until("the digests are gone", 200_000, |world| {
+            world.cluster.replicas[0].seen.copies_gone > 0
+        });
+        world.pass(2_000_000_000);
+        assert!(world.cluster.replicas[0].seen.taking_over > 0);
+        world.finish();
     });
 }
 
@@ -59,6 +69,16 @@ fn c4_who_joins_just_after_an_event_is_not_told_to_rebuild() {
         world.count();
         world.stop_all();
     });
+}
+
+fn with_a_short_ttl() -> Shape {
+    Shape {
+        shards: 2,
+        checkpoint_bytes: 1 << 20,
+        segment_bytes: 64 << 10,
+        ttl_ns: 100_000_000,
+        ..Shape::smallest()
+    }
 }
 
 /// Replica 0 is down, with a log that begins at slot 1 and no checkpoint. The others took some, and have started from

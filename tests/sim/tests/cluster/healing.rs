@@ -65,6 +65,20 @@ fn e19_a_replica_that_was_away_catches_up_with_two_damaged_ones_and_mends_them()
 }
 
 #[test]
+fn e19_e21_a_replica_that_was_away_mends_two_whose_starts_have_met_damage() {
+    each_seed("e19_e21_a_replica", 0..10, |seed| {
+        drop(ClusterWorld::starts_damaged_beside_an_absent_replica(seed))
+    });
+}
+
+#[test]
+fn e21_peers_that_have_restarted_still_give_the_slots_below_their_checkpoint() {
+    each_seed("e21_peers_that_have", 0..10, |seed| {
+        drop(ClusterWorld::both_restart_beside_an_absent_replica(seed))
+    });
+}
+
+#[test]
 fn e18_e19_a_replica_that_has_skipped_checkpoints_mends_two_after_its_restart() {
     let mut skipped = 0;
     each_counted_seed("e18_e19_a_replica", 0..10, |seed| {

@@ -109,6 +109,11 @@ impl SpaceForAll {
 }
 
 impl Coordinator {
+    /// At a start: the log has every slot above this one (E21).
+    pub(crate) fn handle_kept_log(&mut self, above: Slot) {
+        self.space.log_from = above;
+    }
+
     /// A core says whether it has the space for its part. True if all have it again after a checkpoint that did not
     /// fit: then another one is wanted.
     pub(crate) fn handle_space(&mut self, found: SpaceFound) -> bool {

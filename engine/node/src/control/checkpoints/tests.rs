@@ -195,7 +195,7 @@ fn e19_only_a_replica_with_a_damaged_disk_tells_the_digest_of_its_checkpoint_and
         (in_memory.on_disk(), Some(A)),
         (in_memory, None),
         (Quarantine::REBUILD, None),
-        (Quarantine::UNREADABLE, None),
+        (Quarantine::UNREADABLE, Some(A)),
     ] {
         let mut running = coordinator(2);
         running.handle_quarantine();
