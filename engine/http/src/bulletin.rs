@@ -101,6 +101,8 @@ pub enum Passing {
     ClockLeapt,
     /// This core has damaged records.
     BadBlocks(u16),
+    /// The disk has no space for a log of this core.
+    DiskFull(u16),
     /// Too few replicas agree on this shard's next outcomes.
     CopiesMissing(u16),
     /// The disk fills up.

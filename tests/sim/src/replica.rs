@@ -90,6 +90,8 @@ pub struct Seen {
     pub copies_arrived: u64,
     /// Times that it told of a full disk.
     pub disks_full: u64,
+    /// Times that it said that its disk has space again.
+    pub disks_freed: u64,
     /// Times that it said that a shard takes no more keys.
     pub keys_full: u64,
     /// Stripes whose digests too few peers keep any more.

@@ -85,6 +85,12 @@ impl Log {
         self.segments.has_no_space()
     }
 
+    /// The first segment that is not prepared.
+    #[must_use]
+    pub fn prepared_end(&self) -> SegmentId {
+        self.segments.prepared_end()
+    }
+
     /// Whether no more segments are prepared until old ones are given up.
     #[must_use]
     pub fn is_at_limit(&self) -> bool {

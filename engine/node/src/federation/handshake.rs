@@ -310,7 +310,7 @@ impl Federation {
                 PeerRefusal::OtherShards,
                 format!(
                     "replica {a} was formatted with {here} shards, replica {b} with {there}: format all with the same \
-                     --shards"
+                     --shards. If they were restored from a backup, restore the odd one again with the others' --shards"
                 ),
             );
         }

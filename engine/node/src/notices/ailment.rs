@@ -49,8 +49,8 @@ impl fmt::Display for Ailment {
             Ailment::Certificate => f.write_str("new callers and peers refuse its certificate. Renew it"),
             Ailment::Clocks => f.write_str("no majority of clocks agrees. Mend the time synchronisation"),
             Ailment::NoLeader => f.write_str(
-                "it hears no leader. Start the replicas that are down, and check the network between all of them in both \
-                 directions",
+                "it hears no leader. Start the replicas that are down, free space on those whose disks are full, and \
+                 check the network between all of them in both directions",
             ),
             Ailment::Lanes(core) => write!(
                 f,
@@ -62,7 +62,8 @@ impl fmt::Display for Ailment {
                  or `bytes_max` in `[log]`. Old outcomes also go by themselves, after one TTL"
             ),
             Ailment::Behind => f.write_str(
-                "it has not published what the leader ordered some seconds ago. It is ready again when it has caught up",
+                "it has not published what the leader ordered some seconds ago. It is ready again when it has caught \
+                 up. If it stands still, read the alarms of the other replicas, whose disks may be full",
             ),
         }
     }

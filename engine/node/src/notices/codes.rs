@@ -31,6 +31,8 @@ pub enum Condition {
     ClockLeapt,
     /// This core has damaged records.
     BadBlocks(CoreId),
+    /// The disk has no space for a log of this core.
+    DiskFull(CoreId),
     /// Too few replicas agree on this shard's next outcomes.
     CopiesMissing(ShardId),
     /// This replica cannot serve.
@@ -74,7 +76,8 @@ impl Notice {
             }
             Notice::CopiesGone { .. } => ("copies-gone", ALARM),
             Notice::FailureDomains { .. } => ("failure-domain-shared", ALARM),
-            Notice::DiskFull(_) => ("disk-full", ALARM),
+            Notice::DiskFull { core, .. } => ("disk-full", Level::Alarm(Some(Condition::DiskFull(*core)))),
+            Notice::DiskHasSpace(core) => ("disk-has-space", Level::Over(Condition::DiskFull(*core))),
             Notice::KeysFull { .. } => ("keys-full", ALARM),
             Notice::TimerStuck(_) => ("timer-stuck", ALARM),
             Notice::StateDamaged { .. } => ("state-damaged", ALARM),

@@ -88,7 +88,14 @@ pub enum Notice {
         shard: ShardId,
     },
     /// The device has no space for another segment of this log; told again now and then while that lasts.
-    DiskFull(LogId),
+    DiskFull {
+        /// The core that writes it.
+        core: CoreId,
+        /// The log.
+        log: LogId,
+    },
+    /// That log of this core has got its segment.
+    DiskHasSpace(CoreId),
     /// A timer does not come to its end (T5); told again now and then while that lasts.
     TimerStuck(assize_shards::TimerTrouble),
     /// Keys or entities are damaged, so the replica goes into quarantine (G19).

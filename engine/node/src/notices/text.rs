@@ -8,7 +8,7 @@ use core::fmt;
 use assize_shards::TimerTrouble;
 use assize_shards::disk::Damage;
 use assize_wal::RecordLocation;
-use assize_wire::{ReplicaId, ShardId};
+use assize_wire::{ReplicaId, ShardId, Slot};
 
 use super::{ClockAhead, Notice};
 
@@ -104,6 +104,14 @@ fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String 
     )
 }
 
+fn of_gone_copies(slot: Slot, shard: ShardId) -> String {
+    format!(
+        "slot {slot}, shard {shard}: too few replicas still keep what its outcomes are to be compared with (they are \
+         kept for one TTL): this replica takes over a newer checkpoint if a peer has one. Otherwise it publishes \
+         nothing more, and must be rebuilt"
+    )
+}
+
 fn text_of(notice: &Notice) -> String {
     match notice {
         Notice::Alarm(alarm) => alarm.to_string(),
@@ -125,13 +133,9 @@ fn text_of(notice: &Notice) -> String {
         Notice::CopiesArrived { slot, shard } => {
             format!("slot {slot}, shard {shard}: enough replicas agree now")
         }
-        Notice::CopiesGone { slot, shard } => {
-            format!(
-                "slot {slot}, shard {shard}: too few replicas still keep what its outcomes are to be compared with \
-                 (they are kept for one TTL): nothing more can be published here, and this replica must be rebuilt"
-            )
-        }
-        Notice::DiskFull(log) => format!(
+        Notice::CopiesGone { slot, shard } => of_gone_copies(*slot, *shard),
+        Notice::DiskHasSpace(core) => format!("the disk has space again for the logs of core {core}"),
+        Notice::DiskFull { log, .. } => format!(
             "the disk has no space for another segment of log {log}: when what is prepared is used up, this replica takes \
              nothing more; free some space, or give it a larger disk"
         ),

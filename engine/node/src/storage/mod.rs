@@ -49,6 +49,7 @@ use crate::output::Output;
 use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
+use disk_full::FullTold;
 pub(crate) use former::{FormerLogs, Needed};
 pub use fresh::Fresh;
 pub use logs::{CoreLogs, LogIds};
@@ -103,8 +104,7 @@ pub(crate) struct Storage<T> {
     gathering_since: Option<u64>,
     /// When the control core was last told that this one has no room.
     short_told: u64,
-    /// When the operator was last told that the device has no space.
-    disk_full_told: Option<u64>,
+    disk_full_told: Option<FullTold>,
     /// A log of keys or runs for whose next segment a shard waits in vain (G4).
     pub(crate) holds_slots_back: Option<LogId>,
     /// A checkpoint has read a record back since the shards last looked. Their reads may wait behind such ones (E15).

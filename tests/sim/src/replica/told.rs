@@ -87,7 +87,8 @@ impl Replica {
             Notice::CopiesMissing { .. } => self.seen.copies_missing += 1,
             Notice::CopiesArrived { .. } => self.seen.copies_arrived += 1,
             Notice::CopiesGone { .. } => self.seen.copies_gone += 1,
-            Notice::DiskFull(_) => self.seen.disks_full += 1,
+            Notice::DiskFull { .. } => self.seen.disks_full += 1,
+            Notice::DiskHasSpace(_) => self.seen.disks_freed += 1,
             Notice::StateDamaged { shard, damage } => {
                 hold!(
                     "outputs",

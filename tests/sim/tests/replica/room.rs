@@ -213,6 +213,27 @@ fn l6_a_full_log_gets_room_once_the_disk_has_space_again() {
     });
 }
 
+#[test]
+fn b38_the_alarm_of_a_full_disk_ends_when_a_segment_was_prepared() {
+    each_seed("b38_the_alarm", 0..2, |seed| {
+        let shape = Shape { segment_bytes: 64 << 10, ttl_ns: LONG_TTL_NS, ..Shape::smallest() };
+        let shape =
+            Shape { warden_capacity: 200_000, entity_capacity: 200_000, credit_events: 2000, ..shape };
+        let shape = Shape { budget: assize_shards::Budget::ALL, checkpoint_bytes: u64::MAX, ..shape };
+        let (mut world, mut load) = (ClusterWorld::serving(shape, seed), Load(0));
+        world.clients.rude = false;
+        world.replica().set_segments_left(Some(0));
+        while load.submit(&mut world) > 0 {}
+        load.until_checkpoint(&mut world, 30);
+        let seen = world.replica().seen;
+        assert!(seen.disks_full > 0 && seen.disks_freed == 0, "{seen:?}");
+        world.replica().set_segments_left(None);
+        load.until_checkpoint(&mut world, 30);
+        assert!(load.submit(&mut world) > 0, "it takes no events");
+        assert_eq!(world.replica().seen.disks_freed, 1);
+    });
+}
+
 /// Events of new accounts, under new keys.
 struct Load(u128);
 
