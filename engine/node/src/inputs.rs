@@ -238,6 +238,7 @@ impl Core {
                 timers,
                 execution.chores_due(at),
                 storage.scrubber.next_due(),
+                storage.full_alarm_due(),
                 self.repair.next_due(),
                 self.purge.map(|purge| purge.due),
                 checkpoints.sending_due(at),

@@ -63,7 +63,7 @@ impl fmt::Display for Ailment {
             ),
             Ailment::Behind => f.write_str(
                 "it has not published what the leader ordered some seconds ago. It is ready again when it has caught \
-                 up. If it stands still, read the alarms of the other replicas, whose disks may be full",
+                 up. If it stands still, read its alarms and those of the other replicas: a disk may be full",
             ),
         }
     }

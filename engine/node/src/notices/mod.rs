@@ -94,7 +94,7 @@ pub enum Notice {
         /// The log.
         log: LogId,
     },
-    /// That log of this core has got its segment.
+    /// The logs of this core get their segments again.
     DiskHasSpace(CoreId),
     /// A timer does not come to its end (T5); told again now and then while that lasts.
     TimerStuck(assize_shards::TimerTrouble),

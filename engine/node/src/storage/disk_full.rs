@@ -10,15 +10,16 @@ use crate::notices::Notice;
 use crate::outbox::Outbox;
 use crate::standing::Standing;
 
-/// The last time that the operator was told of a full disk.
+/// The alarm of a full disk, while it stands.
 #[derive(Clone, Copy)]
-pub(super) struct FullTold {
-    at_ns: u64,
+pub(super) struct FullAlarm {
+    told_ns: u64,
+    /// The log that was last seen without space.
     log: LogId,
     /// The segment that this log could not get.
     prepared_end: Option<SegmentId>,
-    /// The end was told, too.
-    is_over: bool,
+    /// When the alarm ends, once the log has got that segment.
+    ends_ns: Option<u64>,
 }
 
 impl<T: Copy> Storage<T> {
@@ -42,23 +43,35 @@ impl<T: Copy> Storage<T> {
     pub(crate) fn tell_disk_full(&mut self, at: &Standing, out: &mut Outbox) {
         let now = at.now.monotonic_ns;
         let Some(log) = self.full_log() else { return self.tell_space_again(at, out) };
-        // A disk that is nearly full may have room for one segment after each checkpoint.
-        let pause = |told: &FullTold| if told.is_over { SHORT_OF_ROOM_NS } else { FULL_AGAIN_NS };
-        if self.disk_full_told.is_none_or(|told| now >= told.at_ns + pause(&told)) {
-            let prepared_end = self.prepared_end(log);
-            self.disk_full_told = Some(FullTold { at_ns: now, log, prepared_end, is_over: false });
-            out.notify(Notice::DiskFull { core: at.id, log });
+        let told_ns = match self.full_alarm {
+            Some(alarm) if now < alarm.told_ns + FULL_AGAIN_NS => alarm.told_ns,
+            _ => {
+                out.notify(Notice::DiskFull { core: at.id, log });
+                now
+            }
+        };
+        self.full_alarm =
+            Some(FullAlarm { told_ns, log, prepared_end: self.prepared_end(log), ends_ns: None });
+    }
+
+    /// No log counts as full while it asks the device again, so only a new segment shows that there is space. The
+    /// events that waited for it may then need more than there is, so the alarm stands a little longer.
+    fn tell_space_again(&mut self, at: &Standing, out: &mut Outbox) {
+        let now = at.now.monotonic_ns;
+        let has_segment = |alarm: &FullAlarm| self.prepared_end(alarm.log) > alarm.prepared_end;
+        let Some(alarm) = self.full_alarm.filter(has_segment) else { return };
+        let ends_ns = alarm.ends_ns.unwrap_or(now + SHORT_OF_ROOM_NS);
+        if now < ends_ns {
+            self.full_alarm = Some(FullAlarm { ends_ns: Some(ends_ns), ..alarm });
+        } else {
+            self.full_alarm = None;
+            out.notify(Notice::DiskHasSpace(at.id));
         }
     }
 
-    /// No log counts as full while it asks the device again, so only a new segment shows that there is space.
-    fn tell_space_again(&mut self, at: &Standing, out: &mut Outbox) {
-        if let Some(told) = self.disk_full_told.filter(|told| !told.is_over)
-            && self.prepared_end(told.log) > told.prepared_end
-        {
-            self.disk_full_told = Some(FullTold { is_over: true, ..told });
-            out.notify(Notice::DiskHasSpace(at.id));
-        }
+    /// When the alarm of a full disk ends, unless a log lacks space again.
+    pub(crate) fn full_alarm_due(&self) -> Option<u64> {
+        self.full_alarm?.ends_ns
     }
 
     fn prepared_end(&self, log: LogId) -> Option<SegmentId> {

@@ -49,7 +49,7 @@ use crate::output::Output;
 use crate::standing::Standing;
 
 use accept_records::AcceptRecords;
-use disk_full::FullTold;
+use disk_full::FullAlarm;
 pub(crate) use former::{FormerLogs, Needed};
 pub use fresh::Fresh;
 pub use logs::{CoreLogs, LogIds};
@@ -104,7 +104,7 @@ pub(crate) struct Storage<T> {
     gathering_since: Option<u64>,
     /// When the control core was last told that this one has no room.
     short_told: u64,
-    disk_full_told: Option<FullTold>,
+    full_alarm: Option<FullAlarm>,
     /// A log of keys or runs for whose next segment a shard waits in vain (G4).
     pub(crate) holds_slots_back: Option<LogId>,
     /// A checkpoint has read a record back since the shards last looked. Their reads may wait behind such ones (E15).
@@ -137,7 +137,7 @@ impl<T: Copy> Storage<T> {
             log_busy_since: None,
             gathering_since: None,
             short_told: 0,
-            disk_full_told: None,
+            full_alarm: None,
             holds_slots_back: None,
             checkpoint_has_read: false,
         };

@@ -214,7 +214,7 @@ fn l6_a_full_log_gets_room_once_the_disk_has_space_again() {
 }
 
 #[test]
-fn b38_the_alarm_of_a_full_disk_ends_when_a_segment_was_prepared() {
+fn b38_the_alarm_of_a_full_disk_ends_only_when_its_logs_get_their_segments() {
     each_seed("b38_the_alarm", 0..2, |seed| {
         let shape = Shape { segment_bytes: 64 << 10, ttl_ns: LONG_TTL_NS, ..Shape::smallest() };
         let shape =
@@ -227,9 +227,13 @@ fn b38_the_alarm_of_a_full_disk_ends_when_a_segment_was_prepared() {
         load.until_checkpoint(&mut world, 30);
         let seen = world.replica().seen;
         assert!(seen.disks_full > 0 && seen.disks_freed == 0, "{seen:?}");
+        world.replica().set_segments_left(Some(1));
+        load.until_checkpoint(&mut world, 30);
+        assert_eq!(world.replica().seen.disks_freed, 0, "one segment is not enough for both logs");
         world.replica().set_segments_left(None);
         load.until_checkpoint(&mut world, 30);
         assert!(load.submit(&mut world) > 0, "it takes no events");
+        world.replica().pass(6_000_000_000);
         assert_eq!(world.replica().seen.disks_freed, 1);
     });
 }
