@@ -116,7 +116,7 @@ impl Life {
                     tracing::error!(
                         code = %"start-damaged",
                         why = cause,
-                        "the start needs a damaged record, so the replica rebuilds itself"
+                        "the start needs a damaged record, so the replica waits for a peer's checkpoint"
                     );
                 }
             }
@@ -515,7 +515,7 @@ fn log_hand_over(end: HandOverEnd) {
 /// What an operator is to do about a quarantined replica (C5).
 fn log_quarantine(quarantine: &Quarantine, edited: &Edited, bulletin: &Bulletin) {
     if quarantine.ends_by_take_over() {
-        tracing::warn!(code = %"rebuilding", "{quarantine}: until a checkpoint has come this replica publishes nothing and answers nobody");
+        tracing::warn!(code = %"rebuilding", "{quarantine}. Until a checkpoint has come this replica publishes nothing and answers nobody");
         return;
     }
     tracing::error!(code = %"quarantined", "quarantined: {quarantine}");

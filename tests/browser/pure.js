@@ -115,6 +115,9 @@
   equal("an alarm that stands is on top", [titles(expiry, null), summary(expiry, null).text], [["1 alarm"], "1 alarm"]);
   equal("a quarantine stays told when it is not heard", titles(wrong, null), ["Replica 2 is quarantined"]);
   equal("why, is told", banners(wrong, null, 0)[0].texts[0].startsWith("Slot 7 differs."), true);
+  const damaged = { ...quarantined, quarantine: "a start needs a damaged record. Do not rebuild this replica" };
+  const [waiting] = banners(cluster(good.replicas[0], good.replicas[1], of(2, damaged)), null, 0);
+  equal("who heals by itself gets no command", [waiting.title, waiting.commands], ["Replica 2 waits for the state of a peer", []]);
   equal("it is the summary, too", summary(wrong, null), { tone: "grave", text: "Quarantined: replica 2" });
   const divergent = cluster(of(0, { ...status(1, 0, 0), divergences: 2 }), good.replicas[1]);
   const found = cluster(divergent.replicas[0], good.replicas[1], of(2, quarantined));

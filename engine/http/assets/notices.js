@@ -88,6 +88,11 @@ function quarantineBanner({ replica, status, reached }) {
     // Its log is in question and not its machine, so it must not be rebuilt.
     return { tone: "grave", title: `Keep the disk of replica ${replica}`, texts: [why + last], commands: [], links: [] };
   }
+  if (why.includes("Do not rebuild")) {
+    // A lagging replica may need its outcomes, which a rebuild drops.
+    const title = `Replica ${replica} waits for the state of a peer`;
+    return { tone: "grave", title, texts: [why + last], commands: [], links: [] };
+  }
   return {
     tone: "grave",
     title: `Replica ${replica} is quarantined`,

@@ -80,7 +80,8 @@ impl Problem {
     #[must_use]
     pub fn not_ready(quarantined: bool) -> Problem {
         let detail = if quarantined {
-            "this replica is quarantined: it answers nobody until it is rebuilt from the others"
+            "this replica is quarantined: it answers nobody until it has the state of the others. `assizectl status` says \
+             why, and whether that comes by itself"
         } else {
             "this replica has not yet executed what the cluster calls chosen; ask another one, or wait"
         };

@@ -52,7 +52,9 @@ format!("the list has it at {address}, but it listens on port {port}: unless tha
     // The first slot of a new cluster switches to this version, so nobody can go back any more.
     let is_new = control.chosen == 0 && control.rejoins == 0;
     let connected = [control.connected, control.connected_64, control.connected_128, control.connected_192];
-    let in_force = if is_new { control.engine.max(about.lock.into()) } else { control.engine };
+    // A start that has met damage has read no checkpoint, so only its lock knows the version.
+    let goes_by_lock = is_new || readings.is_quarantined();
+    let in_force = if goes_by_lock { control.engine.max(about.lock.into()) } else { control.engine };
     let [log, outcomes] = ["stripes", "outcomes"].map(place_of);
     let cores = readings.cores.iter().zip(&readings.logs).enumerate();
     let cores = cores.map(|(core, (numbers, logs))| CoreStatus {
@@ -324,6 +326,14 @@ mod tests {
         });
         assert_eq!(stages[5], whole_way);
         assert_eq!(stages.as_array().map(Vec::len), Some(6));
+    }
+
+    #[test]
+    fn a_replica_that_could_not_read_its_state_tells_the_version_of_its_lock() {
+        let board = Board::new(1, 1);
+        board.write_control(&ControlNumbers { engine: 5, chosen: 9, ..ControlNumbers::default() });
+        board.write_core(0, &CoreNumbers { quarantined: 1, ..CoreNumbers::default() });
+        assert_eq!(status_of(&board)["engine"]["in_force"], 6);
     }
 
     #[test]

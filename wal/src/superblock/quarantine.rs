@@ -145,9 +145,15 @@ impl fmt::Display for Quarantine {
             None => format!("slot {slot}"),
         };
         match kind {
-            _ if *self == Quarantine::UNREADABLE => {
-                f.write_str("a start needs a damaged record; the disk stays as it is until a peer offers its state")
-            }
+            _ if *self == Quarantine::UNREADABLE => f.write_str(
+                "a start needs a damaged record. Do not rebuild this replica: its disk stays as it is until a peer offers \
+                 its state",
+            ),
+            _ if self.is_of_disk() => write!(
+                f,
+                "{place}: keys or entities are damaged on the disk. Do not rebuild this replica: it takes a peer's state \
+                 over by itself"
+            ),
             QuarantineKind::Outcomes => write!(
                 f,
                 "{place}: the other replicas agree on outcomes with digest {expected}, this one computed {found}"
@@ -192,3 +198,18 @@ pub(super) const QUARANTINE_BYTES: usize = 80;
 const NO_SHARD: u16 = u16::MAX;
 
 const ON_DISK: Hash = Hash([0xd1; 32]);
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::*;
+
+    /// The dashboard goes by these words, too.
+    #[test]
+    fn e19_only_a_replica_that_heals_by_itself_warns_against_a_rebuild() {
+        let in_memory = Quarantine::of_damage(Slot(7), ShardId(0), EngineVersion::V8);
+        let warns = |quarantine: Quarantine| quarantine.to_string().contains("Do not rebuild");
+        assert_eq!([Quarantine::UNREADABLE, in_memory.on_disk(), in_memory].map(warns), [true, true, false]);
+    }
+}
