@@ -58,6 +58,11 @@ impl<T: Copy> Storage<T> {
 
     /// Begins to read what a peer lacks. False if the log does not reach back so far any more.
     pub(crate) fn read_accepts(&mut self, to: ReplicaId, from: Slot, through: Slot) -> bool {
+        // E22: it asks again before they have come, if the disk is slow.
+        let is_same = |fetching: &Fetching| fetching.to == to && fetching.slots.keys().next() == Some(&from);
+        if self.accepts.fetching.iter().any(is_same) {
+            return true;
+        }
         self.give_up_fetching(to);
         let places = self.accepts.places.range(from..=through).take(FETCH_SLOTS_MAX as usize);
         let places: Vec<(Slot, RecordLocation)> = places.map(|(slot, at)| (*slot, *at)).collect();
@@ -67,7 +72,9 @@ impl<T: Copy> Storage<T> {
         let slots = places.iter().map(|(slot, _)| (*slot, None)).collect();
         self.accepts.fetching.push(Fetching { to, slots });
         for (slot, location) in places {
-            self.read_back(location, ReadFor::Fetch(to, slot));
+            if !self.is_reading(ReadFor::Fetch(to, slot)) {
+                self.read_back(location, ReadFor::Fetch(to, slot));
+            }
         }
         true
     }

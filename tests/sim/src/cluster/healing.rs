@@ -73,6 +73,10 @@ impl ClusterWorld {
             self.pass(read_ns);
             self.cluster.replicas.iter_mut().for_each(|replica| _ = replica.disk.let_read());
         }
+        self.finish_with_quick_reads();
+    }
+
+    fn finish_with_quick_reads(&mut self) {
         for Replica { disk, .. } in &mut self.cluster.replicas {
             while disk.let_read() {}
             disk.slow_reads = None;
@@ -213,6 +217,26 @@ impl ClusterWorld {
         world.finish();
         let is_copied = world.cluster.replicas[2].seen.taken_over > before;
         hold!("healing", !is_copied, "E21: it has copied a checkpoint, though its peers had the log");
+        world
+    }
+
+    /// E22: the same while the disks of both end no read. Replica 2 asks for its slots again and again.
+    #[must_use]
+    pub fn slots_wanted_from_slow_disks(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::with_a_missed_checkpoint(seed);
+        (0..2).for_each(|at| world.bounce(at));
+        world.finish_without(Some(2));
+        (0..2).for_each(|at| world.cluster.replicas[at].disk.slow_reads = Some([].into()));
+        world.start(2);
+        world.pass(3 * SECOND_NS);
+        let waiting = |world: &ClusterWorld| -> usize {
+            world.cluster.replicas.iter().flat_map(|replica| &replica.disk.slow_reads).flatten().count()
+        };
+        let before = waiting(&world);
+        world.pass(3 * SECOND_NS);
+        let after = waiting(&world);
+        hold!("healing", before > 0 && after == before, "E22: {before} reads waited, and then {after}");
+        world.finish_with_quick_reads();
         world
     }
 

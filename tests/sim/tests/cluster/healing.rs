@@ -79,6 +79,11 @@ fn e21_peers_that_have_restarted_still_give_the_slots_below_their_checkpoint() {
 }
 
 #[test]
+fn e22_a_peer_that_asks_again_for_its_slots_causes_no_more_reads() {
+    each_seed("e22_a_peer_that", 0..4, |seed| drop(ClusterWorld::slots_wanted_from_slow_disks(seed)));
+}
+
+#[test]
 fn e18_e19_a_replica_that_has_skipped_checkpoints_mends_two_after_its_restart() {
     let mut skipped = 0;
     each_counted_seed("e18_e19_a_replica", 0..10, |seed| {
