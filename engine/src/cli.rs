@@ -158,6 +158,10 @@ pub struct RebuildCommand {
     /// The replica's configuration. It must not be running
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
+    /// Drop the state also if a bad block has quarantined the replica, which then heals by itself. If most replicas
+    /// are damaged, this can keep the cluster down
+    #[arg(long)]
+    pub force: bool,
 }
 
 /// `assize declare-fault`.

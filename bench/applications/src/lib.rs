@@ -98,12 +98,17 @@ pub struct Drive {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Step {
+    /// Fills the warehouses of TPC-C.
     Populate,
+    /// Sends the transactions of TPC-C.
     Mix,
+    /// Checks the consistency conditions of TPC-C.
     Audit,
+    /// Sends transfers to the ledger, and checks its statements.
     Transfers,
     /// The same for the bank.
     Payments,
+    /// Reads statements of the ledger.
     Statements,
     /// Scans of the first account's statement at the first address, on as many connections as there are terminals
     Flood,

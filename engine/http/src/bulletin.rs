@@ -296,7 +296,9 @@ impl News {
 
     /// A shard that waits for space looks only slow, so the reason alone would not lead to the disk.
     fn with_filling_disk(&self, why: &str) -> String {
-        match self.standing_alarm(Passing::Disk) {
+        let is_full = |alarm: &&Alarm| alarm.standing && matches!(alarm.about, Some(Passing::DiskFull(_)));
+        let full = self.alarms.iter().find(is_full).map(|alarm| alarm.text.as_str());
+        match self.standing_alarm(Passing::Disk).or(full) {
             Some(disk) => format!("{why}. Besides, {disk}"),
             None => why.to_owned(),
         }
@@ -360,6 +362,8 @@ mod tests {
         assert_eq!(why(), "it is behind. Besides, the disk fills up");
         bulletin.over(Passing::Disk);
         assert_eq!(why(), "it is behind");
+        bulletin.alarm("the disk has no space".to_owned(), Some(Passing::DiskFull(1)));
+        assert_eq!(why(), "it is behind. Besides, the disk has no space");
     }
 
     #[test]

@@ -208,7 +208,7 @@ pub(crate) async fn step(
         step(shard, domain, from)
     });
     let stepped = stepped.await;
-    stepped.ok().flatten().ok_or_else(|| Problem::unanswered(faces.limits.request_timeout))
+    stepped.ok().flatten().ok_or_else(|| Problem::unread_shard(shard).with_cause(faces))
 }
 
 /// A page ends with the step that brings it to this many entities or bytes of states, or after this many steps.

@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use assize_domain::DomainRegistry;
-use assize_wire::{DomainId, LogicVersions, Slot};
+use assize_wire::{DomainId, LogicVersions, ShardId, Slot};
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -171,6 +171,16 @@ impl Problem {
     pub fn unanswered(after: Duration) -> Problem {
         let detail = format!(
             "no replica answered within {after:?}: no leader is found, or none that serves; try again"
+        );
+        Problem::new(504, "Unanswered", detail)
+    }
+
+    /// A shard of this replica has not given the next entities of a walk.
+    #[must_use]
+    pub(crate) fn unread_shard(shard: ShardId) -> Problem {
+        let detail = format!(
+            "shard {shard} has not given its entities: it is too busy, or has met a damaged record; try again, or ask \
+             another replica"
         );
         Problem::new(504, "Unanswered", detail)
     }

@@ -41,7 +41,9 @@ pub(crate) use listen::{bind, resolve};
 pub(crate) use logic::{has_first_logic, wanted_logic};
 pub(crate) use ports::check_exposed;
 pub use rebuild::rebuild;
-pub(crate) use rebuild::{declare_fault, lift_quarantine, mark_unreadable, unmark_unreadable};
+pub(crate) use rebuild::{
+    declare_fault, healing_quarantine, lift_quarantine, mark_unreadable, unmark_unreadable,
+};
 pub use start::{Replica, start, start_on};
 pub(crate) use start::{check_host, start_at};
 

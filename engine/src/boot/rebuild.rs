@@ -19,15 +19,29 @@ use crate::config::{Agreed, ConfigFile};
 /// [`BootError`]: nothing was changed.
 pub fn rebuild(file: &ConfigFile, has: Speaks) -> Result<Option<Quarantine>, BootError> {
     change(file, has, |superblock, agreed| {
-        if agreed.members(superblock.list.as_deref()).is_sole_voter(superblock.replica) {
-            return Err(BootError::NobodyToRebuildFrom(file.config.data_directory.clone()));
-        }
-        if superblock.guards || superblock.quarantine.is_some_and(|quarantine| quarantine.keeps_disk()) {
-            return Err(BootError::ToBeKept(file.config.data_directory.clone()));
-        }
+        check_rebuild(file, superblock, agreed)?;
         // Marked before, it was quarantined for nothing else.
         Ok(superblock.quarantine.replace(Quarantine::REBUILD).filter(|quarantine| !quarantine.is_rebuild()))
     })
+}
+
+/// The quarantine of a stopped replica that takes a peer's state over by itself. A rebuild would drop the outcomes
+/// that a lagging peer may need first (E19).
+pub(crate) fn healing_quarantine(file: &ConfigFile, has: Speaks) -> Result<Option<Quarantine>, BootError> {
+    change(file, has, |superblock, agreed| {
+        check_rebuild(file, superblock, agreed)?;
+        Ok(superblock.quarantine.filter(Quarantine::is_of_disk))
+    })
+}
+
+fn check_rebuild(file: &ConfigFile, superblock: &Superblock, agreed: &Agreed) -> Result<(), BootError> {
+    if agreed.members(superblock.list.as_deref()).is_sole_voter(superblock.replica) {
+        return Err(BootError::NobodyToRebuildFrom(file.config.data_directory.clone()));
+    }
+    if superblock.guards || superblock.quarantine.is_some_and(|quarantine| quarantine.keeps_disk()) {
+        return Err(BootError::ToBeKept(file.config.data_directory.clone()));
+    }
+    Ok(())
 }
 
 /// Has the next start wait for a peer's state, because this one met a damaged record (E14). False if it has no peer, or

@@ -107,6 +107,16 @@ fn e14_a_start_that_needs_a_lost_block_keeps_its_disk_until_a_peer_has_the_state
     running.spawn_all();
     (0..3).for_each(|at| running.engine(at).wait_until_said("the disk stays as it is", 1));
     running.wait_until_connected();
+    // An operator rebuilds one in haste. Only --force would drop its state.
+    running.kill(1);
+    let rebuild = cluster.sites[1].run("rebuild", &[]);
+    assert!(rebuild.status.success() && text(&rebuild).contains("by itself"), "{}", text(&rebuild));
+    running.spawn(1);
+    running.engine(1).wait_until_said("the disk stays as it is", 1);
+    running.kill(2);
+    let forced = cluster.sites[2].run("rebuild", &["--force"]);
+    assert!(forced.status.success() && text(&forced).contains("from its next start"), "{}", text(&forced));
+    running.spawn(2);
     // The cause goes away on one of them.
     running.kill(0);
     turn(0);

@@ -146,13 +146,13 @@ impl fmt::Display for Quarantine {
         };
         match kind {
             _ if *self == Quarantine::UNREADABLE => f.write_str(
-                "a start needs a damaged record. Do not rebuild this replica: its disk stays as it is until a peer offers \
+                "a start needs a damaged record. Do not rebuild this replica: the disk stays as it is until a peer offers \
                  its state",
             ),
             _ if self.is_of_disk() => write!(
                 f,
                 "{place}: keys or entities are damaged on the disk. Do not rebuild this replica: it takes a peer's state \
-                 over by itself"
+                 over by itself. If no replica is whole, restore a backup"
             ),
             QuarantineKind::Outcomes => write!(
                 f,

@@ -23,10 +23,12 @@ fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: 
     let cure: &str = match has_peers {
         true if holds == "runs" => {
             "No peer stores that record. This replica takes a peer's checkpoint over when something needs it, and gives \
-             none to others until then. So run `assize rebuild` here while its peers are whole"
+             none to others until then. Run `assize rebuild` here only if this replica still serves, and all others are \
+             ready and have no bad block"
         }
         true => {
-            "Its peers are asked for a copy again and again. `assize rebuild` replaces all that it stores"
+            "Its peers are asked for a copy again and again. If all of them are ready and have no bad block, \
+             `assize rebuild` replaces all that it stores"
         }
         false if holds == "outcomes" => {
             "This replica has no peers: take a backup of what is whole, or restore a backup that has it"
@@ -45,7 +47,7 @@ fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: 
 fn of_refused_copy(peer: ReplicaId) -> String {
     format!(
         "replica {peer} does not give a record of its checkpoint, and may have a bad block. The take-over asks again, and \
-         prefers another peer: start the replicas that are down"
+         prefers another peer: start the replicas that are down. If all replicas have bad blocks, restore a backup"
     )
 }
 
@@ -192,7 +194,7 @@ fn text_of(notice: &Notice) -> String {
         }
         Notice::Rejoin(rejoin) => rejoin.to_string(),
         Notice::TakingOver { .. } => {
-            "what is missing here is gone from the logs of all peers: taking over a checkpoint of one".into()
+            "what is missing or damaged here cannot be made up from the peers' logs: taking over a checkpoint of one".into()
         }
         Notice::CopyRefused(peer) => of_refused_copy(*peer),
         Notice::LeaderChanged { leader: Some(_), .. } => "a replica leads".into(),
