@@ -290,7 +290,6 @@ impl Life {
         let mut stages = StageHistograms::default();
         let mut digests = Vec::new();
         let mut peers = PeerLog::new(&replica.agreed);
-        let mut notices = crate::alarms::notices::NoticeLog::new();
         let (orders, mut removed) = (asked.map_or_else(never, |asked| asked.orders.clone()), never());
         while halted < replica.mailboxes.len() {
             select! {
@@ -343,7 +342,7 @@ impl Life {
                     Ok(Notice::ListWaits(waits)) => waits.iter().for_each(|why| tracing::info!("the members wait to change: {why}")),
                     Ok(Notice::Removed) => removed = after(LAST_WORDS),
                     Ok(Notice::Peer(notice)) => peers.log(&notice, &replica.agreed.members(replica.list.as_deref())),
-                    Ok(Notice::Told(notice)) => notices.log(&notice),
+                    Ok(Notice::Told(notice)) => crate::alarms::notices::log(&notice),
                     Ok(Notice::Denied(_) | Notice::PeerTls(_) | Notice::DialFailed(_)) => {}
                     Ok(Notice::ClockContradicted(contradicted)) => log_clock(contradicted),
                     Ok(Notice::Quarantined(quarantine)) => log_quarantine(&quarantine, edited, bulletin),
