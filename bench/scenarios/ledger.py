@@ -4,6 +4,7 @@ import itertools
 import json
 import re
 import shutil
+import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
@@ -89,3 +90,26 @@ def ledger(
                 before = cluster.metric(0, "shard_page_reads_total")
                 figures = drive(cluster, f"statements --size {accounts} --count 200")
                 yield f"statement, {name}", figures | {"reads": (cluster.metric(0, "shard_page_reads_total") - before) / 200}
+
+
+def restoration(run: Round, *, transfers: int = 20_000_000) -> Cases:
+    """A ledger with one open reservation and outcomes.changes=false is backed up and restored. It starts, and is killed at the worst moment."""
+    with serving(run, "ledger", 1, "outcomes.changes = false") as cluster:
+        accounts = [{"open": {"account": name, "currency": "EUR", "limit": "none"}} for name in ("cash", "wallet")]
+        reservation = {"transfer": {"transfer": "hotel", "debit": "wallet", "credit": "cash", "amount": 30, "pending": 86400}}
+        for event in [*accounts, reservation]:
+            answer = cluster.request(0, "/v1/events", {"domain": "ledger", "event": event})[1]
+            require(json.loads(answer).get("status") == "applied", f"the reservation has failed: {answer!r}")
+        drive(cluster, f"{TRANSFERS} --size 10000 --count {transfers}")
+        cluster.kill(0)
+        cluster.ctl("backup", "take", "backup", "--data", "data-0")
+        shutil.rmtree(cluster.folder / "data-0")
+        began = time.monotonic()
+        cluster.ctl("restore", "backup", "--data", "data-0", "--replica", "0")
+        restored = time.monotonic()
+        cluster.start(0)
+        cluster.await_ready()
+        yield "after the restore", {"restore s": restored - began, "start s": time.monotonic() - restored} | peak(cluster)
+        more = start_driving(cluster, f"{TRANSFERS} --size 10000 --after {transfers} --count {transfers + 10_000_000}")
+        yield "after kill -9", start_at_worst_moment(cluster, more)
+        require(cluster.metric(0, "shard_timers") == 1, "the reservation has lost its timer")

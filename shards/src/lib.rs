@@ -60,7 +60,7 @@ pub use evaluated::{Difference, Evaluated, Piece};
 pub use exchange::Exchange;
 pub use grain::Grain;
 pub use job::Job;
-pub use lsm::runs::{NewFilter, RangeRead, Snapshot, Sorted, Unsorted};
+pub use lsm::runs::{NewFilter, NotInOrder, PartRuns, RangeRead, Snapshot, Sorted, Unsorted};
 #[doc(hidden)]
 pub use lsm::runs::{ProbedRun, probe_run};
 pub use lsm::{MemoryPool, Scanned, StorageCounts, Store, disk};

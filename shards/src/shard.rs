@@ -623,6 +623,9 @@ impl Shard {
             let is_tidy = entities.cache.is_on || u64::from(entities.records()) == entities.present();
             assert!(is_tidy, "no slot is under way, and an absent entity has a record");
         }
+        let is_readable =
+            !entities.runs.new.tags_pages || self.logic.engine() >= assize_wire::EngineVersion::V9;
+        assert!(is_readable, "G43: a program of this version could not read its runs");
         self.window.check_invariants();
         self.own.check_invariants(&self.rules);
         self.home.check_invariants(entities);

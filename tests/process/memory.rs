@@ -223,6 +223,30 @@ fn g18_a_backup_of_state_beyond_memory_is_restored() {
     assert!(metric(&engine, "cached_entities") < 2 * CACHED && metric(&engine, "cold_keys") > 0);
 }
 
+/// SurplusSegmentDeleted, OrderedRowsSkipTheCache.
+#[test]
+fn g35_g40_a_restored_replica_reads_nothing_for_new_items_and_frees_the_room_of_its_parts() {
+    const ITEMS: u64 = 150_000;
+    let site = small_site(Settings { segment_bytes: "1MiB", ..Settings::small() });
+    let backups = folder();
+    let engine = site.start();
+    let shop = Shop::open(&mut engine.client(), ITEMS);
+    engine.stop();
+    ctl(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0);
+    std::fs::remove_dir_all(site.data()).unwrap();
+    ctl(&["restore", path(backups.path()), "--data", path(&site.data()), "--replica", "0"], 0);
+    let segments_of_parts = || std::fs::read_dir(site.data().join("log-00002")).unwrap().count();
+    assert!(segments_of_parts() > 5, "{} segments show too little", segments_of_parts());
+
+    let engine = site.start();
+    let new: Vec<NewEvent> = (ITEMS..ITEMS + 8000).map(|item| adjust(item, 1)).collect();
+    assert!(engine.client().submit_in_any_order(&new).unwrap().iter().all(AnswerOwned::took_effect));
+    let reads = metric(&engine, "page_reads_total");
+    assert!(reads < 80, "{reads} reads for 8,000 new items");
+    ask_until(&engine, "/v1/status", |_| segments_of_parts() <= 5);
+    shop.check(&mut engine.client());
+}
+
 #[test]
 fn g10_a_list_under_load_has_each_entity_once_and_a_cold_hold_expires() {
     const ITEMS: u64 = 10 * CACHED;

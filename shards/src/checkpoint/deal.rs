@@ -92,6 +92,7 @@ impl Dealer {
         for (new, bytes) in core::mem::take(&mut self.of_engine) {
             self.hands[usize::from(new.0)].add_entity(&bytes, io)?;
         }
+        self.end_records(io)?;
         // The Warden keeps keys in the order of their times, so the old shards are merged by that.
         let mut keys: Vec<VecDeque<Entry>> = alloc::vec![VecDeque::new(); self.old_shards.into()];
         let mut next: BinaryHeap<Reverse<(u64, u16)>> =
@@ -108,12 +109,21 @@ impl Dealer {
                         keys.extend(payload.as_chunks().0.iter().map(Entry::from_bytes))
                     }
                     (PartRecord::Entities { .. }, payload) => self.deal_entities(&payload, domains, io)?,
-                    (PartRecord::Head { .. }, _) => break,
+                    (PartRecord::Head { .. }, _) => {
+                        self.end_records(io)?;
+                        break;
+                    }
                 }
             }
             next.extend(keys.front().map(|entry| Reverse((entry.time().0, old))));
         }
         self.hands.into_iter().map(|hand| hand.finish(io)).collect()
+    }
+
+    /// A record of entities has only those of the engine, or of one old shard. So it keeps that shard's order (G42).
+    fn end_records<D: Dealing>(&mut self, io: &mut D) -> Result<(), D::Error> {
+        let mut begun = self.hands.iter_mut().filter(|hand| !hand.entities.is_empty());
+        begun.try_for_each(|hand| hand.write_entities(io))
     }
 
     fn deal_entities<D: Dealing>(
@@ -173,9 +183,6 @@ impl Hand {
     fn finish<D: Dealing>(mut self, io: &mut D) -> Result<PartHead, D::Error> {
         if !self.keys.is_empty() {
             self.write_keys(io)?;
-        }
-        if !self.entities.is_empty() {
-            self.write_entities(io)?;
         }
         let head: PartHead = PartHead { keys_digest: self.keys_digest.hash(), ..self.head }.with_keys_sum(0);
         io.write(head.shard, PartRecord::Head { head, records: self.records }, &head.encode()).map(|()| head)

@@ -21,17 +21,17 @@ use alloc::vec::Vec;
 
 use assize_lanes::PieceHasher;
 use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, PART_HEAD_BYTES, PartHead, SAVED_KEY_BYTES, SumDigest};
-use assize_wire::{Hash, LogicVersions, ShardId, Slot, StreamTime};
+use assize_wire::{EngineVersion, Hash, LogicVersions, ShardId, Slot, StreamTime};
 
-use crate::Shard;
 use crate::limits::{
     CHECKPOINT_RECORD_BYTES_MIN, CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS,
     CHECKPOINT_STEP_PRE_IMAGE_BYTES, WINDOW_SLOTS_MAX,
 };
 use crate::lsm::disk::Damage;
 use crate::lsm::export::{Export, Waits};
-use crate::lsm::runs::{Row, Total, sum_of};
+use crate::lsm::runs::{PartRuns, Row, Total, sum_of};
 use crate::warden::{KeyNumbers, SavedKeys};
+use crate::{Budget, Shard};
 
 /// One record of a part, its payload given apart. In this order: keys, entities, the head.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -389,6 +389,48 @@ impl Shard {
         self.checkpoint_finished(slot);
         self.taking.iter_mut().for_each(|taking| taking.export = Some(Export::new()));
         true
+    }
+
+    /// Whether it turns to runs if it starts from a whole part with this head. The modules of that part may not be
+    /// loaded yet, so it expects that they reach (G28).
+    fn is_outgrown_by(&self, head: &PartHead) -> bool {
+        let budget = &self.store.budget;
+        let has_modules =
+            self.rules.domains.meets_modules(&head.logic) && budget.entities < Budget::ALL.entities;
+        let whole_max = if has_modules { budget.grain.whole_entities } else { u32::MAX };
+        head.logic.engine() >= EngineVersion::V7
+            && head.entities > self.store.entities.turns_at().min(whole_max).into()
+    }
+
+    /// A peer is about to send the rows of this part in order. Returns their runs, unless the rows fit memory (G42).
+    pub fn runs_for(&mut self, head: &PartHead) -> Option<PartRuns> {
+        let needs_runs = self.is_outgrown_by(head) && self.store.entities.runs.now().has_agreed_order();
+        let tags_pages = head.logic.engine() >= EngineVersion::V9;
+        needs_runs.then(|| self.store.entities.runs.begin_part(head.entities, 1, tags_pages))
+    }
+
+    /// Whether its entities lie in runs, and would do so under any other budget (G28).
+    #[must_use]
+    pub fn always_needs_runs(&self) -> bool {
+        self.store.has_runs() && self.store.entities.present() > self.store.entities.cache.whole_max.into()
+    }
+
+    /// Its next whole checkpoint gives its entities in the order of their hashes. Only for a shard that runs no more
+    /// slots, under version 7 or later.
+    pub fn order_entities(&mut self) {
+        assert!(
+            self.logic.engine() >= EngineVersion::V7 && self.taking.is_none(),
+            "G42: it cannot have runs"
+        );
+        if !self.store.has_runs() {
+            self.turn_to_runs();
+        }
+    }
+
+    /// The runs of a part that gets so many rows at most, from so many such shards (G42).
+    pub fn runs_of_ordered(&mut self, rows_max: u64, shards: u16) -> PartRuns {
+        let tags_pages = self.logic.engine() >= EngineVersion::V9;
+        self.store.entities.runs.begin_part(rows_max, shards, tags_pages)
     }
 
     /// The slot of a checkpoint was examined, and none above it.

@@ -8,14 +8,14 @@ use core::fmt;
 use assize_domain::DomainRegistry;
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::{CheckpointError, ListedRun, PartHead, SavedEntity, SumDigest};
-use assize_wire::{DomainId, EngineVersion, EntityId, ShardId, Slot, StreamTime};
+use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 
 use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
 use crate::lsm::runs::{NewFilter, Run, Snapshot, Total};
 use crate::warden::{KeysAt, KeysError, StoredTable};
-use crate::{Budget, PanicGuard, Shard, ShardConfig};
+use crate::{PanicGuard, Shard, ShardConfig};
 
 /// A shard that is taking up a part: give it the records of entities, its runs, where its keys lie, its tables and the
 /// keys that those lack, and then call [`ShardRestore::finish`]. The entities say how long keys live.
@@ -145,15 +145,9 @@ impl ShardRestore {
     }
 
     /// Whether the shard turns to runs before it takes these entities, because they come in order and it would turn
-    /// later anyway (G40). Its modules are not loaded yet, so it expects that they reach (G28).
+    /// later anyway (G40).
     fn turns_early(&self, entities: &[u8]) -> bool {
-        let Shard { store, rules, logic, .. } = &self.shard;
-        let has_modules: bool =
-            rules.domains.meets_modules(logic) && store.budget.entities < Budget::ALL.entities;
-        let whole_max: u32 = if has_modules { store.budget.grain.whole_entities } else { u32::MAX };
-        logic.engine() >= EngineVersion::V7
-            && self.head.entities > store.entities.turns_at().min(whole_max).into()
-            && store.ends_in_order(entities)
+        self.shard.is_outgrown_by(&self.head) && self.shard.store.ends_in_order(entities)
     }
 
     /// Takes up the next run.

@@ -5,12 +5,9 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use assize_wire::checkpoint::SavedEntity;
-use assize_wire::version::ENGINE;
-
 use super::Store;
 use crate::lsm::disk::{Damage, Place, Ticket};
-use crate::lsm::runs::{Hashed, Row, Total, rising_end};
+use crate::lsm::runs::{Hashed, Total, hashed_rows, rising_end};
 
 /// What is left of it.
 #[derive(Debug)]
@@ -80,15 +77,8 @@ impl Store {
     }
 
     /// None if any is no entity that this shard can hold.
-    fn rows_in<'a>(&self, mut payload: &'a [u8]) -> Option<Vec<Hashed<'a>>> {
-        let mut rows: Vec<Hashed<'a>> = Vec::new();
-        while !payload.is_empty() {
-            let (saved, own, after) = SavedEntity::parse(payload).ok()?;
-            (saved.domain != ENGINE && saved.state.len() <= self.state_bytes_max).then_some(())?;
-            rows.push((self.entities.hash(&Row(own).name()), Row(own)));
-            payload = after;
-        }
-        Some(rows)
+    fn rows_in<'a>(&self, payload: &'a [u8]) -> Option<Vec<Hashed<'a>>> {
+        hashed_rows(payload, self.entities.runs.now().order, self.state_bytes_max)
     }
 }
 

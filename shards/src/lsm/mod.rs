@@ -195,7 +195,7 @@ impl Store {
 
     /// Its runs get ids above this one. No two starts may use the same.
     pub fn number_runs_above(&mut self, id: u64) {
-        self.entities.runs.next_id = id;
+        self.entities.runs.new.last_id = id;
     }
 
     /// Where the first record lies that it still wants of its log of runs (G16).

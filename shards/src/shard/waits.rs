@@ -222,6 +222,8 @@ impl Shard {
         // A checkpoint of an earlier slot must be one that the version before reads.
         self.may_spill |=
             !self.may_spill && self.taking.is_none() && self.logic.engine() >= EngineVersion::V7;
+        let tags_pages = &mut self.store.entities.runs.new.tags_pages;
+        *tags_pages = *tags_pages || self.taking.is_none() && self.logic.engine() >= EngineVersion::V9;
         if self.may_spill
             && self.store.entities.outgrow()
             && self.own.examining.is_none()

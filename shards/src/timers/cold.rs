@@ -124,8 +124,7 @@ impl ColdTimers {
         }
         walk.reading.get_or_insert_with(|| {
             // A ledger's history has no timers, and is nearly all that it has.
-            let timed = runs.with_any(self.tags);
-            (Reading::begin(timed.read(timed.range_from(walk.next)), disk), runs.clone())
+            (Reading::begin(runs.read_tagged(walk.next, self.tags), disk), runs.clone())
         });
         let Some((Reading { range, .. }, asked)) = walk.reading.take_if(|(reading, _)| reading.poll(disk))
         else {

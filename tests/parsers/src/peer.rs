@@ -133,6 +133,10 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             seeds.push(input(parser, &[&[kind as u8, tail.len() as u8], tail, payload]));
         }
     }
+    let runs = CheckpointRecord { slot, index: 1, item: PartItem::Runs, bytes: &[5; 9][..] };
+    let bytes = written(|out| PeerMessage::Shard(ShardMessage::Part(runs)).encode(EngineVersion::V9, out));
+    let PeerFrame { kind, payload, tail, .. } = frame_in(&bytes, EngineVersion::V9);
+    seeds.push(input(3, &[&[kind as u8, tail.len() as u8], tail, payload]));
     let note = written(|out| Note::At(Endpoint { mtu: 3, ..Endpoint::default() }).write(out));
     seeds.push(input(5, &[&list().ordered().manifest.encode()]));
     seeds.push(input(5, &[list().to_hex().as_bytes()]));

@@ -3,13 +3,13 @@
 use std::fs;
 use std::process::Child;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::reach::{cluster, own_ctl};
 use crate::cluster::Running;
 use crate::ctl::backup::{folder, path};
 use crate::engine::Engine;
-use crate::faces::{ask, ask_until};
+use crate::faces::{ask, ask_until, post};
 use crate::memory::metric;
 use crate::site::{Settings, Site, built, run_in, text};
 
@@ -73,9 +73,8 @@ fn g24_history_stays_whole_past_a_kill_a_take_over_and_a_restore_to_other_shards
     assert_eq!(capacity, assize_shards::limits::ENTITY_CAPACITY_MAX, "G30: it has no limit to divide");
 }
 
-/// SurplusSegmentDeleted, OrderedRowsSkipTheCache.
 #[test]
-fn g35_g40_a_restored_ledger_reads_nothing_for_new_transfers_and_frees_the_room_of_its_parts() {
+fn g42_a_restored_ledger_starts_from_runs_knows_its_timers_and_reads_nothing_for_new_transfers() {
     let mut site = Site::new(Settings::small());
     site.application.set(Some("ledger"));
     site.more.replace("[memory]\nentities = \"16MiB\"\n".to_owned());
@@ -86,26 +85,59 @@ fn g35_g40_a_restored_ledger_reads_nothing_for_new_transfers_and_frees_the_room_
         succeeds(run_in(None, &built("examples/applications")).args(words.split(' ')).spawn().unwrap());
     };
     let engine = site.start();
-    send(&engine, 0, 100_000);
+    for event in [
+        json!({"open": {"account": "cash", "currency": "EUR", "limit": "none"}}),
+        json!({"open": {"account": "wallet", "currency": "EUR", "limit": "none"}}),
+        json!({"transfer": {"transfer": "hotel", "debit": "wallet", "credit": "cash", "amount": 3, "pending": 9000}}),
+    ] {
+        assert_eq!(
+            post(&engine, None, &json!({"domain": "ledger", "event": event})).json()["status"],
+            "applied"
+        );
+    }
+    let mut sent = 60_000;
+    send(&engine, 0, sent);
     engine.stop();
-    let (backup, data) = (folder(), site.data());
-    own_ctl(&["backup", "take", path(backup.path()), "--data", path(&data)]);
-    fs::remove_dir_all(&data).unwrap();
-    let restore =
-        ["ctl", "restore", path(backup.path()), "--data", path(&data), "--replica", "0", "--shards", "2"];
-    let restored = run_in(None, &built("examples/applications")).args(restore).output().unwrap();
-    assert!(text(&restored).contains("each holds any number of entities"), "{}", text(&restored));
-    let segments_of_parts = || fs::read_dir(data.join("log-00002")).unwrap().count();
-    assert!(segments_of_parts() > 5, "{} segments show too little", segments_of_parts());
 
-    site.settings.cores[0].push(1);
-    let engine = site.start();
-    send(&engine, 100_000, 50_000);
-    let reads = metric(&engine, "page_reads_total");
-    assert!(reads < 500, "{reads} reads for 50,000 new transfers");
-    ask_until(&engine, "/v1/status", |_| segments_of_parts() <= 5);
-    assert_eq!(listed(&engine, "account"), 20);
-    engine.stop();
+    // One of two shards has no entities.
+    for shards in [1, 2, 1] {
+        let (backup, data) = (folder(), site.data());
+        own_ctl(&["backup", "take", path(backup.path()), "--data", path(&data)]);
+        fs::remove_dir_all(&data).unwrap();
+        let count = shards.to_string();
+        let restore = [
+            "ctl",
+            "restore",
+            path(backup.path()),
+            "--data",
+            path(&data),
+            "--replica",
+            "0",
+            "--shards",
+            &count,
+        ];
+        let restored = run_in(None, &built("examples/applications")).args(restore).output().unwrap();
+        assert!(restored.status.success(), "{}", text(&restored));
+        assert!(
+            shards == 1 || text(&restored).contains("each holds any number of entities"),
+            "{}",
+            text(&restored)
+        );
+        assert_eq!(fs::read_dir(data.join("log-00002")).unwrap().count(), 1, "the parts have rows");
+
+        site.settings.cores[0] = (0..shards).collect();
+        let engine = site.start();
+        let skips = |line: &str| line.contains("log read log=100") && !line.contains("segments_skipped=0");
+        assert!(engine.said().lines().any(skips), "G20: {}", engine.said());
+        ask_until(&engine, "/readyz", |answer| answer.status == 200);
+        assert_eq!(metric(&engine, "timers"), 1);
+        send(&engine, sent, 10_000);
+        sent += 10_000;
+        let reads = metric(&engine, "page_reads_total");
+        assert!(reads < 200, "{reads} reads for 10,000 new transfers");
+        assert_eq!(listed(&engine, "account"), 22);
+        engine.stop();
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! answer its live keys (W2), written to a device that holds nothing yet. Nothing was promised or accepted there, so it
 //! belongs to a cluster of its own.
 //!
-//! Everything goes into the logs of core 0, whichever core is to have a shard: a start finds it there.
+//! Everything but runs goes into the logs of core 0, whichever core is to have a shard: a start finds it there.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -10,21 +10,24 @@ use core::fmt;
 
 use assize_consensus::LogTip;
 use assize_shards::checkpoint::{Dealer, Dealing};
-use assize_shards::{CheckpointStep, PartRecord};
+use assize_shards::{CheckpointStep, PartRecord, PartRuns, Shard};
 use assize_wal::log::{FlushPolicy, LogConfig};
-use assize_wal::operation::Device;
+use assize_wal::operation::{Device, Operation};
 use assize_wal::superblock::CheckpointRef;
 use assize_wal::{
     BlockBuffer, Durable, Entry, Log, LogCut, LogFailure, LogFull, LogIdentity, LogSpace, LogStart, SegmentId,
 };
 use assize_wire::checkpoint::{PartHead, digest_of};
+use assize_wire::peer::PartItem;
 use assize_wire::routing::Routing;
 use assize_wire::version::ENGINE;
-use assize_wire::{Ballot, CoreId, EngineVersion, Incarnation, LogicVersion, ShardId, Slot, StreamTime};
+use assize_wire::{
+    Ballot, CoreId, EngineVersion, Incarnation, LogId, LogicVersion, ShardId, Slot, StreamTime,
+};
 
-use super::part::{Part, PartFault, Progress};
+use super::part::{Part, PartFault, Progress, payload_bytes_max};
 use crate::retrace::{Retrace, RetraceError};
-use crate::storage::LogIds;
+use crate::storage::{LogIds, Shelf};
 
 /// Writes it.
 pub struct Founding<'a> {
@@ -32,8 +35,18 @@ pub struct Founding<'a> {
     outcomes: Log,
     parts: Log,
     keys: Log,
-    /// Bytes that were appended since all were durable.
+    /// By shard.
+    shards: Vec<NewShard>,
+    /// Bytes of outcomes that were appended since all were durable.
     unflushed_bytes: usize,
+    /// Whether segments get their contents, so that the first start need not read them (G20).
+    lists_contents: bool,
+}
+
+/// A shard of the new replica.
+struct NewShard {
+    part: Part,
+    shelf: Shelf,
 }
 
 /// What the superblock is to say of what was written.
@@ -50,22 +63,20 @@ pub struct Founded {
 }
 
 impl<'a> Founding<'a> {
-    /// On a device that holds nothing. `identity` is that of any log of the new replica.
+    /// On a device that holds nothing. `identity` is that of any log of the new replica, whose states have this version
+    /// of the engine or a later one.
     #[must_use]
-    pub fn new(device: &'a mut dyn Device, identity: LogIdentity) -> Founding<'a> {
-        let config = LogConfig {
-            prepare_ahead: 0,
-            zeros_ahead: false,
-            on_demand: true,
-            segments_max: u32::MAX.into(),
-            reserve_bytes: 0,
-            flush: FlushPolicy::OnRequest,
-            ..LogConfig::default()
-        };
-        let open = |log| Log::new(LogIdentity { log, ..identity }, config, LogStart::fresh(INCARNATION));
+    pub fn new(device: &'a mut dyn Device, identity: LogIdentity, engine: EngineVersion) -> Founding<'a> {
         let ids = LogIds::of(CoreId(0));
-        let (outcomes, parts, keys) = (open(ids.outcomes), open(ids.parts), open(ids.keys));
-        Founding { device, outcomes, parts, keys, unflushed_bytes: 0 }
+        Founding {
+            device,
+            outcomes: new_log(identity, ids.outcomes),
+            parts: new_log(identity, ids.parts),
+            keys: new_log(identity, ids.keys),
+            shards: Vec::new(),
+            unflushed_bytes: 0,
+            lists_contents: engine >= EngineVersion::V7,
+        }
     }
 
     /// Outcomes of a shard for the slots `first ..= last`, of which the last one has this time; in slot order for each
@@ -80,31 +91,17 @@ impl<'a> Founding<'a> {
         time: StreamTime,
         payload: &[u8],
     ) -> Result<(), FoundingError> {
-        self.append(Entry::Outcomes { shard, first: slots.0, last: slots.1, time }, payload)
-    }
-
-    fn append(&mut self, entry: Entry, payload: &[u8]) -> Result<(), FoundingError> {
         let bytes = BlockBuffer::record_bytes(payload.len());
         loop {
-            let log: &mut Log = self.log_of(&entry);
-            match log.space_for(bytes) {
+            match self.outcomes.space_for(bytes) {
                 LogSpace::Prepared => break,
-                LogSpace::Unprepared => log.demand(bytes),
+                LogSpace::Unprepared => self.outcomes.demand(bytes),
                 LogSpace::None => return Err(FoundingError::Full),
             }
-            if !self.turn_moved(&mut Part::default())? {
-                self.device.wait();
-            }
+            self.turn_or_wait()?;
         }
-        let appended = match entry {
-            Entry::Outcomes { .. } | Entry::Keys { .. } => self.log_of(&entry).append_packed(entry, payload),
-            _ => {
-                let mut buffer = BlockBuffer::for_record(payload.len());
-                buffer.extend_from_slice(payload);
-                self.parts.append(entry, buffer)
-            }
-        };
-        if let Err(LogFull { entry, .. }) = appended {
+        let entry = Entry::Outcomes { shard, first: slots.0, last: slots.1, time };
+        if let Err(LogFull { entry, .. }) = self.outcomes.append_packed(entry, payload) {
             panic!("no space for {entry:?}, which was looked for before");
         }
         self.unflushed_bytes += bytes;
@@ -120,15 +117,25 @@ impl<'a> Founding<'a> {
     /// # Errors
     /// [`FoundingError`]
     pub fn finish(mut self, states: &mut Retrace, ballot: Ballot) -> Result<Founded, FoundingError> {
-        self.settle()?;
-        let (mut heads, tip): (Vec<PartHead>, LogTip) = (Vec::new(), states.tip());
+        let tip = states.tip();
         for seat in 0..states.shards_mut().len() {
             while !states.shards_mut()[seat].begin_whole_checkpoint(tip.time) {
                 states.serve_disk()?;
             }
-            heads.push(self.write_part(states, seat)?);
+            let shard = &mut states.shards_mut()[seat];
+            let id = shard.id();
+            let runs = shard.always_needs_runs().then(|| shard.runs_of_ordered(shard.counters().entities, 1));
+            self.add_shard(runs);
+            let mut copying = Copying { founding: &mut self, states };
+            loop {
+                let (record, payload) = copying.read(id)?;
+                copying.write(id, record, &payload)?;
+                if matches!(record, PartRecord::Head { .. }) {
+                    break;
+                }
+            }
         }
-        self.conclude(tip, ballot, heads)
+        self.conclude(states, ballot)
     }
 
     /// The same for another number of shards, under version 8 of the engine (X20).
@@ -144,131 +151,155 @@ impl<'a> Founding<'a> {
         let (tip, domains, mut logic) =
             (states.tip(), states.domains.clone(), states.shards_mut()[0].logic());
         logic.set(LogicVersion { domain: ENGINE, version: logic.engine().max(EngineVersion::V8).0 });
+        let rows_max = states.counts().0;
+        let old = states.shards_mut();
+        let old_count = old.len() as u16;
+        // A new part has all its rows in runs, or none. So each old shard must give its rows in order.
+        let needs_runs = old.iter().any(Shard::always_needs_runs);
+        if needs_runs {
+            old.iter_mut().for_each(Shard::order_entities);
+        }
+        for _ in 0..routing.shards {
+            self.add_shard(needs_runs.then(|| old[0].runs_of_ordered(rows_max, old_count)));
+        }
         for seat in 0..states.shards_mut().len() {
             while !states.shards_mut()[seat].begin_whole_checkpoint(tip.time) {
                 states.serve_disk()?;
             }
         }
         let dealer = Dealer::new(states.shards_mut(), routing, tip.slot, logic);
-        let heads: Vec<PartHead> = dealer.deal(&domains, &mut Resharding { founding: &mut self, states })?;
-        // The last step of an old shard may have found that its runs are not what it had counted.
-        states.serve_disk()?;
-        self.conclude(tip, ballot, heads)
+        dealer.deal(&domains, &mut Copying { founding: &mut self, states })?;
+        self.conclude(states, ballot)
     }
 
-    fn conclude(
-        mut self,
-        tip: LogTip,
-        ballot: Ballot,
-        heads: Vec<PartHead>,
-    ) -> Result<Founded, FoundingError> {
+    /// The next shard. With `runs`, its rows go there (G42).
+    fn add_shard(&mut self, runs: Option<PartRuns>) {
+        let log = LogIds::of_runs(ShardId(self.shards.len() as u16));
+        let mut part = Part::default();
+        part.new_runs = runs;
+        self.shards.push(NewShard { part, shelf: Shelf::new(new_log(*self.parts.identity(), log)) });
+    }
+
+    /// Waits until each part is durable, read back and compared with its head.
+    fn conclude(mut self, states: &mut Retrace, ballot: Ballot) -> Result<Founded, FoundingError> {
+        // The last step of an old shard may have found that its runs are not what it had counted.
+        states.serve_disk()?;
+        while !self.shards.iter().all(|shard| shard.part.is_over()) {
+            self.turn_or_wait()?;
+        }
         self.settle()?;
-        let digest = digest_of(tip.time, tip.hash, &heads);
-        let cuts = [&self.outcomes, &self.parts, &self.keys].into_iter();
-        let cuts = cuts.filter(|log| log.durable_through() > 0).map(|log| log.cut(SegmentId(0))).collect();
-        let LogTip { slot, time, hash: manifest } = tip;
+        let heads: Vec<PartHead> = self.shards.iter().map(|shard| shard.part.head()).collect();
+        let LogTip { slot, time, hash: manifest } = states.tip();
+        let digest = digest_of(time, manifest, &heads);
+        let cuts =
+            self.logs().filter(|log| log.durable_through() > 0).map(|log| log.cut(SegmentId(0))).collect();
         let checkpoint = CheckpointRef { slot, time, ballot, manifest, digest };
         Ok(Founded { incarnation: INCARNATION, checkpoint, cuts, heads })
     }
 
-    /// A shard's part: written, made durable, read back and compared.
-    fn write_part(&mut self, states: &mut Retrace, seat: usize) -> Result<PartHead, FoundingError> {
-        let (mut part, slot) = (Part::default(), states.slot());
-        loop {
-            let has_served: bool = states.serve_disk()?;
-            match part.step(&mut states.shards_mut()[seat], slot, false, &mut self.parts, &mut self.keys)? {
-                Progress::Complete => return Ok(part.head()),
-                Progress::Moved => self.turn(&mut part)?,
-                Progress::Waits => {
-                    if !self.turn_moved(&mut part)? && !has_served {
-                        self.device.wait();
-                    }
-                }
-            }
-        }
-    }
-
     /// Everything that was appended is durable afterwards.
     fn settle(&mut self) -> Result<(), FoundingError> {
-        for log in self.logs() {
-            log.request_flush();
-        }
-        while !self.logs().into_iter().all(|log| log.is_idle()) {
-            if !self.turn_moved(&mut Part::default())? {
-                self.device.wait();
-            }
+        self.logs().for_each(Log::request_flush);
+        while !self.logs().all(|log| log.is_idle()) {
+            self.turn_or_wait()?;
         }
         self.unflushed_bytes = 0;
         Ok(())
     }
 
-    fn turn(&mut self, part: &mut Part) -> Result<(), FoundingError> {
-        self.turn_moved(part).map(drop)
+    fn turn_or_wait(&mut self) -> Result<(), FoundingError> {
+        if !self.turn()? {
+            self.device.wait();
+        }
+        Ok(())
     }
 
-    /// Hands the device what the logs want of it, and takes in what it did. False if it had done nothing.
-    fn turn_moved(&mut self, part: &mut Part) -> Result<bool, FoundingError> {
-        let Founding { device, outcomes, parts, keys, .. } = self;
-        for log in [&mut *outcomes, &mut *parts, &mut *keys] {
-            while let Some(operation) = log.poll_operation() {
-                device.submit(operation);
-            }
-        }
+    /// Hands the device what the logs want of it, and takes in what it did. False if nothing has got on.
+    fn turn(&mut self) -> Result<bool, FoundingError> {
         let mut moved = false;
-        while let Some(completion) = device.poll() {
+        for (id, NewShard { part, shelf }) in (0..).map(ShardId).zip(&mut self.shards) {
+            moved |= part.write_runs(id, shelf)?;
+            while part.read_back(false, &mut self.parts, &mut self.keys)? == Progress::Moved {}
+        }
+        let lists_contents = self.lists_contents;
+        let mut operations: Vec<Operation> = Vec::new();
+        for log in self.logs() {
+            if lists_contents {
+                log.append_contents(u64::MAX);
+            }
+            operations.extend(core::iter::from_fn(|| log.poll_operation()));
+        }
+        for operation in operations {
+            self.device.submit(operation);
+        }
+        while let Some(completion) = self.device.poll() {
             moved = true;
             let of = completion.id.log;
-            let logs = [&mut *outcomes, &mut *parts, &mut *keys];
-            let log = logs.into_iter().find(|log| log.identity().log == of);
+            let log = self.logs().find(|log| log.identity().log == of);
             let log = log.unwrap_or_else(|| panic!("a completion of log {of}, which is not written here"));
             log.handle_completion(completion).map_err(FoundingError::Device)?;
         }
+        self.tell_parts()?;
+        if self.logs().any(|log| log.has_no_space()) { Err(FoundingError::Full) } else { Ok(moved) }
+    }
+
+    /// What has become durable, and what was read back.
+    fn tell_parts(&mut self) -> Result<(), FoundingError> {
+        let Founding { outcomes, parts, keys, shards, .. } = self;
         while outcomes.poll_durable().is_some() {}
-        for (of_keys, log) in [(false, &mut *parts), (true, &mut *keys)] {
+        for (of_keys, log) in [(false, parts), (true, keys)] {
             while let Some(Durable { sequence, location, .. }) = log.poll_durable() {
-                moved = true;
-                part.handle_durable(of_keys, sequence, location);
+                let is_known =
+                    shards.iter_mut().any(|shard| shard.part.handle_durable(of_keys, sequence, location));
+                assert!(is_known, "the record at {location} is of no part");
             }
             while let Some((id, read)) = log.poll_read() {
-                moved = true;
-                part.handle_read(id, read)?;
+                let reader = shards.iter_mut().find(|shard| shard.part.is_reading(id));
+                reader.expect("only parts read here").part.handle_read(id, read)?;
             }
         }
-        for log in [&*outcomes, &*parts, &*keys] {
-            if log.has_no_space() {
-                return Err(FoundingError::Full);
-            }
+        for shard in shards {
+            shard.shelf.bring_without_shard();
         }
-        Ok(moved)
+        Ok(())
     }
 
-    fn log_of(&mut self, entry: &Entry) -> &mut Log {
-        match entry {
-            Entry::Outcomes { .. } => &mut self.outcomes,
-            Entry::Keys { .. } => &mut self.keys,
-            _ => &mut self.parts,
-        }
-    }
-
-    fn logs(&mut self) -> [&mut Log; 3] {
-        [&mut self.outcomes, &mut self.parts, &mut self.keys]
+    fn logs(&mut self) -> impl Iterator<Item = &mut Log> {
+        let of_runs = self.shards.iter_mut().map(|shard| &mut shard.shelf.log);
+        [&mut self.outcomes, &mut self.parts, &mut self.keys].into_iter().chain(of_runs)
     }
 }
 
-struct Resharding<'a, 'b> {
+fn new_log(identity: LogIdentity, log: LogId) -> Log {
+    let config = LogConfig {
+        prepare_ahead: 0,
+        zeros_ahead: false,
+        on_demand: true,
+        segments_max: u32::MAX.into(),
+        reserve_bytes: 0,
+        flush: FlushPolicy::OnRequest,
+        lists_contents: true,
+        ..LogConfig::default()
+    };
+    Log::new(LogIdentity { log, ..identity }, config, LogStart::fresh(INCARNATION))
+}
+
+/// Takes records from the old shards, and gives them to the new parts as a peer would.
+struct Copying<'a, 'b> {
     founding: &'a mut Founding<'b>,
     states: &'a mut Retrace,
 }
 
-impl Dealing for Resharding<'_, '_> {
+impl Dealing for Copying<'_, '_> {
     type Error = FoundingError;
 
     fn read(&mut self, old: ShardId) -> Result<(PartRecord, Vec<u8>), FoundingError> {
+        let bytes_max = payload_bytes_max(&self.founding.parts);
         let mut payload: Vec<u8> = Vec::new();
         loop {
             self.states.serve_disk()?;
             if let CheckpointStep::Record(record) =
-                self.states.shards_mut()[usize::from(old.0)].checkpoint_step(1 << 17, &mut payload)
+                self.states.shards_mut()[usize::from(old.0)].checkpoint_step(bytes_max, &mut payload)
             {
                 return Ok((record, payload));
             }
@@ -276,13 +307,20 @@ impl Dealing for Resharding<'_, '_> {
     }
 
     fn write(&mut self, shard: ShardId, record: PartRecord, payload: &[u8]) -> Result<(), FoundingError> {
-        let slot: Slot = self.states.slot();
-        let entry: Entry = match record {
-            PartRecord::Keys { first, next } => Entry::Keys { shard, first, next },
-            PartRecord::Entities { number } => Entry::Entities { slot, shard, number },
-            PartRecord::Head { records, .. } => Entry::Part { slot, shard, records },
+        let item = match record {
+            PartRecord::Keys { first, next } => PartItem::Keys { first, next },
+            PartRecord::Entities { number } => PartItem::Entities { number },
+            PartRecord::Head { records, .. } => PartItem::Head { records },
         };
-        self.founding.append(entry, payload)
+        let buffer = assize_wal::salvage::copy(payload);
+        loop {
+            let Founding { shards, parts, keys, .. } = &mut *self.founding;
+            let part = &mut shards[usize::from(shard.0)].part;
+            if part.receive(self.states.slot(), shard, (item, &buffer), parts, keys)? == Progress::Moved {
+                return self.founding.turn().map(drop);
+            }
+            self.founding.turn_or_wait()?;
+        }
     }
 }
 

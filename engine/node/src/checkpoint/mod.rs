@@ -222,6 +222,7 @@ impl Checkpoints {
         self.given_up = self.given_up.or(own.map(|taking| taking.slot));
         storage.parts.retry_space();
         storage.keys.retry_space();
+        storage.shelves.iter_mut().for_each(|shelf| shelf.log.retry_space());
         // What is missing comes beside what is stored. What of that is too old by then goes only when the checkpoint is
         // active, so the limit of the log must not be in the way.
         storage.outcomes.log.lift_limit();
@@ -487,11 +488,10 @@ impl Checkpoints {
             cut(keys, retention.first_of_keys(&live)),
         ]);
         for ((shelf, shard), part) in storage.shelves.iter().zip(shards).zip(&taking.parts) {
-            let listed = part.runs().and_then(|runs| runs.first_place());
-            let listed = listed.map(|place| shelf.log.identity().segment_of(place.offset));
-            // After a take-over the replica starts again, without its runs.
-            let wanted = listed.into_iter().chain(shelf.first_wanted(shard)).min();
-            let wanted = wanted.filter(|_| !of_peer && !canary::armed(Canary::RunsGivenUp));
+            let listed = part.first_run_place().map(|place| shelf.log.identity().segment_of(place.offset));
+            // After a take-over the replica starts again, without the runs that it had.
+            let own = shelf.first_wanted(shard).filter(|_| !of_peer);
+            let wanted = listed.into_iter().chain(own).min().filter(|_| !canary::armed(Canary::RunsGivenUp));
             // No release before version 7 knows this log, and until then nothing is written there.
             cuts.extend((shelf.log.durable_through() > 0).then(|| cut(&shelf.log, wanted)));
         }

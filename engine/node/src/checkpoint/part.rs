@@ -1,6 +1,7 @@
 //! One shard's part of a checkpoint on its way to the disk and back.
 
 use crate::messages::PartFailure;
+use crate::storage::{Shelf, ShelfFault};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::ToString;
@@ -9,8 +10,9 @@ use core::fmt;
 use core::ops::Range;
 
 use assize_lanes::PieceHasher;
+use assize_shards::disk::Place;
 use assize_shards::limits::CHECKPOINT_RECORD_BYTES_MIN;
-use assize_shards::{CheckpointStep, PartRecord, Shard, Snapshot};
+use assize_shards::{CheckpointStep, PartRecord, PartRuns, Shard, Snapshot};
 use assize_wal::limits::SEGMENT_BYTES_MIN;
 use assize_wal::{
     BLOCK_BYTES, BlockBuffer, Entry, Log, LogFull, LogSpace, OperationId, ReadFault, ReadRecord,
@@ -54,6 +56,13 @@ pub(super) struct Part {
     of_engine: (u64, SumDigest),
     /// Keys of a peer's part that were not asked for, since this replica has them (G22).
     pub(super) keys_held: Option<Range<u64>>,
+    /// How many records of entities it has received, and how many of those lie in the log of parts.
+    received_entities: u64,
+    stored_entities: u64,
+    /// The head with which a peer has announced rows in order, until somebody has decided where those go.
+    pub(super) announced: Option<PartHead>,
+    /// They take the rows that it receives, in place of the log of parts (G42).
+    pub(super) new_runs: Option<PartRuns>,
 }
 
 /// A record that is being read back.
@@ -95,6 +104,8 @@ pub(super) enum PartFault {
     Full(ShardId),
     /// A record cannot be read back.
     Read(ReadFault),
+    /// The same of a record of its runs.
+    ReadRun(RecordLocation),
     /// What was read back is not what the memory, or the peer, said.
     Differs(ShardId),
     /// A peer sent something else than a record of this shard's part.
@@ -149,6 +160,23 @@ impl Part {
     /// The runs that its head lists.
     pub(super) fn runs(&self) -> Option<&Snapshot> {
         self.runs.as_ref()
+    }
+
+    /// Where the first record of its runs lies.
+    pub(super) fn first_run_place(&self) -> Option<Place> {
+        match &self.new_runs {
+            Some(runs) => runs.first_place(),
+            None => self.runs.as_ref()?.first_place(),
+        }
+    }
+
+    /// Writes the runs of the rows that it has received, if it makes any. True if they got on.
+    pub(super) fn write_runs(&mut self, shard: ShardId, shelf: &mut Shelf) -> Result<bool, PartFault> {
+        let Some(runs) = &mut self.new_runs else { return Ok(false) };
+        shelf.write_part(shard, runs).map_err(|fault| match fault {
+            ShelfFault::Full => PartFault::Full(shard),
+            ShelfFault::Unreadable(location) => PartFault::ReadRun(location),
+        })
     }
 
     /// Whether keys that are written now are above those of this part.
@@ -291,17 +319,21 @@ impl Part {
         Ok(Progress::Moved)
     }
 
-    /// Takes up a record of a peer's part, if there is space for it now; [`Progress::Waits`] if not yet.
+    /// Takes up a record of a peer's part, or of a backup's, if there is space for it now; [`Progress::Waits`] if not yet.
     pub(super) fn receive(
         &mut self,
         slot: Slot,
         shard: ShardId,
-        (item, buffer): (PartItem, &BlockBuffer),
+        (item, received): (PartItem, &BlockBuffer),
         parts: &mut Log,
         keys: &mut Log,
     ) -> Result<Progress, PartFault> {
-        let payload = buffer.payload();
+        let payload = received.payload();
         let foreign = || PartFault::Foreign(shard);
+        let head_in =
+            |payload| PartHead::parse(payload).ok().filter(|head| (head.slot, head.shard) == (slot, shard));
+        let head_with_runs: BlockBuffer;
+        let mut buffer = received;
         let (record, entry, log) = match item {
             PartItem::Keys { first, next } => {
                 let count = payload.len() / SAVED_KEY_BYTES;
@@ -310,18 +342,33 @@ impl Part {
                 }
                 (PartRecord::Keys { first, next }, Entry::Keys { shard, first, next }, &mut *keys)
             }
+            PartItem::Runs => {
+                self.announced = Some(head_in(payload).ok_or_else(foreign)?);
+                return Ok(Progress::Moved);
+            }
             // A start wants all that the head counts, and each once.
-            PartItem::Entities { number } => {
-                if number != self.entity_records() {
-                    return Err(foreign());
+            PartItem::Entities { number } if number != self.received_entities => return Err(foreign()),
+            PartItem::Entities { .. } => {
+                if let Some(runs) = self.new_runs.as_mut().filter(|_| !begins_with_engine(payload)) {
+                    if !runs.has_room() {
+                        return Ok(Progress::Waits);
+                    }
+                    runs.take(payload).map_err(|_| foreign())?;
+                    self.received_entities += 1;
+                    return Ok(Progress::Moved);
                 }
+                let number = self.stored_entities;
                 (PartRecord::Entities { number }, Entry::Entities { slot, shard, number }, &mut *parts)
             }
             PartItem::Head { records } => {
-                let head =
-                    PartHead::parse(payload).ok().filter(|head| (head.slot, head.shard) == (slot, shard));
-                let head = head.filter(|head| records == self.entity_records() && self.covers_keys(head));
-                let head = head.ok_or_else(foreign)?;
+                let is_whole = |head: &PartHead| records == self.received_entities && self.covers_keys(head);
+                let head = head_in(payload).filter(is_whole).ok_or_else(foreign)?;
+                if let Some(runs) = &mut self.new_runs {
+                    let Some(listed) = runs.end() else { return Ok(Progress::Waits) };
+                    head_with_runs = head_record(&head, listed);
+                    buffer = &head_with_runs;
+                }
+                let records = self.stored_entities;
                 (PartRecord::Head { head, records }, Entry::Part { slot, shard, records }, &mut *parts)
             }
             PartItem::Gone | PartItem::Outcomes { .. } => return Err(foreign()),
@@ -350,19 +397,16 @@ impl Part {
             Ok(sequence) => sequence,
             Err(LogFull { entry, .. }) => panic!("no space for {entry:?}, which was looked for before"),
         };
-        if let PartRecord::Head { head, .. } = record {
-            self.head = Some(head);
+        match record {
+            PartRecord::Keys { .. } => {}
+            PartRecord::Entities { .. } => {
+                self.received_entities += 1;
+                self.stored_entities += 1;
+            }
+            PartRecord::Head { head, .. } => self.head = Some(head),
         }
         self.note_written(Written { record, sequence, bytes, location: None }, parts, keys);
         Ok(Progress::Moved)
-    }
-
-    /// A peer sends them in order, behind the keys.
-    fn entity_records(&self) -> u64 {
-        match self.records.last().map(|written| written.record) {
-            Some(PartRecord::Entities { number }) => number + 1,
-            _ => 0,
-        }
     }
 
     /// Whether the keys that are held and those that came are all that this head needs.
@@ -472,6 +516,10 @@ impl Part {
         if self.read < self.records.len() {
             return Ok(());
         }
+        if let Some(runs) = &self.new_runs {
+            self.entities += runs.rows();
+            self.entities_digest.join(runs.sum());
+        }
         let expected =
             if self.runs.is_some() { self.of_engine } else { (head.entities, head.entities_digest) };
         let has_keys = head.has_keys_hash(Hash(self.keys_digest.hash()));
@@ -505,7 +553,7 @@ impl PartFault {
         let sent_wrong = match self {
             PartFault::Foreign(_) => true,
             PartFault::Differs(_) => of_peer,
-            PartFault::Full(_) | PartFault::Read(_) => false,
+            PartFault::Full(_) | PartFault::Read(_) | PartFault::ReadRun(_) => false,
         };
         let reason = match self {
             PartFault::Differs(shard) if of_peer => {
@@ -522,6 +570,7 @@ impl fmt::Display for PartFault {
         match self {
             PartFault::Full(shard) => write!(f, "there is no space for the part of shard {shard}"),
             PartFault::Read(fault) => write!(f, "what was written cannot be read back: {fault}"),
+            PartFault::ReadRun(location) => write!(f, "what was written at {location} cannot be read back"),
             PartFault::Foreign(shard) => {
                 write!(f, "what came from a peer is no record of the part of shard {shard}")
             }
@@ -532,6 +581,19 @@ impl fmt::Display for PartFault {
             ),
         }
     }
+}
+
+/// The engine's own entities have records to themselves, and never lie in runs.
+fn begins_with_engine(entities: &[u8]) -> bool {
+    SavedEntity::parse(entities).is_ok_and(|(first, ..)| first.domain == assize_wire::version::ENGINE)
+}
+
+fn head_record(head: &PartHead, runs: &[ListedRun]) -> BlockBuffer {
+    let mut payload = head.encode().to_vec();
+    for run in runs {
+        run.encode(&mut payload);
+    }
+    assize_wal::salvage::copy(&payload)
 }
 
 /// The largest payload of a record: small enough for a step, and for a segment.

@@ -16,7 +16,7 @@ use assize_wal::{
 };
 use assize_wire::checkpoint::PartHead;
 use assize_wire::peer::{PartItem, ShardNews, former};
-use assize_wire::{LogId, ReplicaId, ShardId, Slot, StreamTime};
+use assize_wire::{EngineVersion, LogId, ReplicaId, ShardId, Slot, StreamTime};
 
 use super::export::Exports;
 use crate::limits::SENDING_IDLE_NS;
@@ -196,7 +196,10 @@ impl Offered {
         let records = entities.len() as u64;
         let entities = (0..).map(|number| PartItem::Entities { number }).zip(entities);
         let head = (PartItem::Head { records }, Source::Head(Box::new(part.head)));
-        Some(young.chain(keys).chain(entities).chain([head]).collect())
+        let is_ordered = part.runs.as_ref().is_some_and(Snapshot::has_agreed_order);
+        let announces = is_ordered && part.head.logic.engine() >= EngineVersion::V9;
+        let announcement = announces.then(|| (PartItem::Runs, head.1.clone()));
+        Some(young.chain(keys).chain(announcement).chain(entities).chain([head]).collect())
     }
 }
 

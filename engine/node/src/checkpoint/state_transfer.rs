@@ -159,7 +159,7 @@ impl Checkpoints {
     /// Takes in what came of a peer's checkpoint. True while there is one.
     pub(crate) fn step_take_over<T: Copy>(
         &mut self,
-        shards: &[Shard],
+        shards: &mut [Shard],
         storage: &mut Storage<T>,
         at: &Standing,
         out: &mut Outbox,
@@ -170,7 +170,7 @@ impl Checkpoints {
         if taking.reported {
             return true;
         }
-        let Storage { outcomes, parts: of_parts, keys, .. } = storage;
+        let Storage { outcomes, parts: of_parts, keys, shelves, .. } = storage;
         let (trusts_own, was_gone) = (at.quarantine.is_none() && offered.slot() < slot, incoming.gone);
         let keys_held = |part: &mut Part, shard, first| match part.keys_end() {
             // A replica that has executed nothing has all its keys from peers.
@@ -184,9 +184,14 @@ impl Checkpoints {
         while let Ok(true) = taken {
             let (ids, logs) = (shards.iter().map(Shard::id), [&mut outcomes.log, &mut *of_parts, &mut *keys]);
             taken = incoming.take_up(slot, ids, &mut taking.parts, (outcomes_taken, &keys_held), logs);
-            for part in &mut taking.parts {
-                taken = taken
-                    .and_then(|any| Ok(any | (part.read_back(false, of_parts, keys)? == Progress::Moved)));
+            for ((part, shard), shelf) in taking.parts.iter_mut().zip(&mut *shards).zip(&mut *shelves) {
+                if let Some(head) = part.announced.take() {
+                    part.new_runs = shard.runs_for(&head);
+                }
+                taken = taken.and_then(|any| {
+                    let has_written = part.write_runs(shard.id(), shelf)?;
+                    Ok(any | has_written | (part.read_back(false, of_parts, keys)? == Progress::Moved))
+                });
             }
         }
         if let Err(fault) = taken {

@@ -155,7 +155,7 @@ fn l6_w2_what_was_evaluated_is_founded_on_an_empty_device() {
         log: LogId(0),
         segment_bytes: 1 << 20,
     };
-    let mut founding = Founding::new(&mut device, identity);
+    let mut founding = Founding::new(&mut device, identity, states.logic().engine());
     for Published { slot, shard, digest, time, outcomes, .. } in &outcomes {
         let (digest, events) = (*digest, outcomes.count());
         let stripe = PublishedStripe {

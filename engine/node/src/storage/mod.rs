@@ -58,7 +58,7 @@ pub(crate) use read_back::ReadFor;
 use read_back::Reading;
 pub(crate) use retention::Retention;
 use scrubber::Scrubber;
-pub(crate) use shelf::Shelf;
+pub(crate) use shelf::{Shelf, ShelfFault};
 pub use shelf::{location_of, place_of};
 pub use space::segments_ahead_min;
 pub(crate) use space::{Promised, Room, stripe_events_max};
@@ -302,7 +302,7 @@ impl<T: Copy> Storage<T> {
         self.accepts.handle_checkpoint(active.log_from);
     }
 
-    /// A restore or a take-over stores all entities as parts. Beside runs the later parts are small, so that room goes
+    /// A restore or a take-over may store all entities as parts. Beside runs the later parts are small, so that room goes
     /// back to the disk (G35).
     fn shrink_parts(&mut self, out: &mut Outbox) {
         let log = self.parts.identity().log;

@@ -1,13 +1,15 @@
 //! The logs of runs, one for each of the core's shards (G16), and the reads that shards ask for (G3).
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
 
-use assize_shards::Shard;
 use assize_shards::disk::{DiskRead, Place, RunRecord, Ticket};
+use assize_shards::{PartRuns, Shard};
 use assize_wal::{
     BLOCK_BYTES, BlockBuffer, Durable, Entry, Log, LogIdentity, LogSpace, OperationId, RecordLocation,
     SegmentId,
 };
+use assize_wire::ShardId;
 use zerocopy::IntoBytes;
 
 /// One shard's log of runs, and what is under way there.
@@ -15,8 +17,26 @@ pub(crate) struct Shelf {
     pub(crate) log: Log,
     reading: BTreeMap<OperationId, DiskRead>,
     /// Records that are appended and not durable, in order; then those that are read back (G18).
-    writing: VecDeque<Ticket>,
-    checking: BTreeMap<OperationId, (Ticket, Place)>,
+    writing: VecDeque<Appended>,
+    checking: BTreeMap<OperationId, (Appended, Place)>,
+    /// Where those of parts lie that were read back, or could not be.
+    checked_of_parts: Vec<(Appended, Result<Place, Place>)>,
+}
+
+/// A record of a run.
+#[derive(Clone, Copy)]
+struct Appended {
+    run: u64,
+    ticket: Ticket,
+    /// Its run is of a part that comes from elsewhere, and the shard knows nothing of it (G42).
+    is_of_part: bool,
+}
+
+/// Why the runs of a part cannot be written.
+pub(crate) enum ShelfFault {
+    Full,
+    /// This record cannot be read back.
+    Unreadable(RecordLocation),
 }
 
 /// Where a record lies, as a shard says it. `identity` is that of any log of the replica.
@@ -37,18 +57,19 @@ pub fn location_of(identity: &LogIdentity, place: Place) -> RecordLocation {
 
 impl Shelf {
     pub(crate) fn new(log: Log) -> Shelf {
-        Shelf { log, reading: BTreeMap::new(), writing: VecDeque::new(), checking: BTreeMap::new() }
+        Shelf {
+            log,
+            reading: BTreeMap::new(),
+            writing: VecDeque::new(),
+            checking: BTreeMap::new(),
+            checked_of_parts: Vec::new(),
+        }
     }
 
     /// Brings the shard what the disk has done. True if there was anything.
     pub(crate) fn bring(&mut self, shard: &mut Shard) -> bool {
         let mut any: bool = false;
-        while let Some(Durable { entry, location, .. }) = self.log.poll_durable() {
-            if let Some(ticket) = self.writing.pop_front_if(|_| matches!(entry, Entry::Run { .. })) {
-                self.checking
-                    .insert(self.log.read(location), (ticket, place_of(self.log.identity(), location)));
-            }
-        }
+        self.read_durable_back();
         while let Some((id, blocks)) = self.log.poll_blocks() {
             let read: DiskRead = self.reading.remove(&id).expect("only the shard reads blocks here");
             shard.handle_disk_read(&read, blocks.as_deref().ok().map(IntoBytes::as_bytes));
@@ -57,12 +78,63 @@ impl Shelf {
         while let Some((id, record)) = self.log.poll_read() {
             if let Some(read) = self.reading.remove(&id) {
                 shard.handle_disk_read(&read, record.as_ref().ok().map(|record| record.buffer.payload()));
-            } else if let Some((ticket, place)) = self.checking.remove(&id) {
-                shard.store.handle_run_written(ticket, record.map(|_| place).map_err(|_| place));
+            } else if let Some((ticket, place)) = self.note_checked(id, record.is_ok()) {
+                shard.store.handle_run_written(ticket, place);
             }
             any = true;
         }
         any
+    }
+
+    /// The same where no shard runs, and only a part is written.
+    pub(crate) fn bring_without_shard(&mut self) {
+        self.read_durable_back();
+        while let Some((id, record)) = self.log.poll_read() {
+            assert!(self.note_checked(id, record.is_ok()).is_none(), "a shard has written to this log");
+        }
+    }
+
+    fn read_durable_back(&mut self) {
+        while let Some(Durable { entry, location, .. }) = self.log.poll_durable() {
+            if let Some(appended) = self.writing.pop_front_if(|_| matches!(entry, Entry::Run { .. })) {
+                self.checking
+                    .insert(self.log.read(location), (appended, place_of(self.log.identity(), location)));
+            }
+        }
+    }
+
+    /// A record was read back. Returns what the shard is to hear, if the record is its own.
+    fn note_checked(&mut self, id: OperationId, is_whole: bool) -> Option<(Ticket, Result<Place, Place>)> {
+        let (appended, place) = self.checking.remove(&id)?;
+        let place = if is_whole { Ok(place) } else { Err(place) };
+        if appended.is_of_part {
+            self.checked_of_parts.push((appended, place));
+            return None;
+        }
+        Some((appended.ticket, place))
+    }
+
+    /// Tells the runs of a part what was read back, and appends their next records (G42). True if they got on.
+    pub(crate) fn write_part(&mut self, shard: ShardId, runs: &mut PartRuns) -> Result<bool, ShelfFault> {
+        let mut any = false;
+        for (Appended { run, ticket, .. }, place) in self.checked_of_parts.drain(..) {
+            if runs.has_run(run) {
+                let unreadable = |place| ShelfFault::Unreadable(location_of(self.log.identity(), place));
+                runs.handle_written(ticket, place.map_err(unreadable)?);
+                any = true;
+            }
+        }
+        while runs.step() {
+            any = true;
+        }
+        while runs.has_record() {
+            match self.space_for(0) {
+                LogSpace::Prepared => self.append(shard, runs.poll_record().expect("it has one"), true),
+                LogSpace::Unprepared => break,
+                LogSpace::None => return Err(ShelfFault::Full),
+            }
+        }
+        Ok(any)
     }
 
     /// Takes what the shard wants read and written. False if changes wait for space that the disk does not have.
@@ -105,19 +177,22 @@ impl Shelf {
                 LogSpace::Prepared => {}
                 space => return space == LogSpace::Unprepared,
             }
-            let RunRecord { ticket, run, number, flush, payload } =
-                shard.store.poll_run_record(of_merge).expect("it has one");
-            let mut buffer = BlockBuffer::for_record(payload.len());
-            buffer.extend_from_slice(&payload);
-            if let Err(full) = self.log.append(Entry::Run { shard: shard.id(), run, number }, buffer) {
-                panic!("no space for {:?}, which was looked for before", full.entry);
-            }
-            self.writing.push_back(ticket);
-            if flush {
-                self.log.request_flush();
-            }
+            self.append(shard.id(), shard.store.poll_run_record(of_merge).expect("it has one"), false);
         }
         true
+    }
+
+    fn append(&mut self, shard: ShardId, record: RunRecord, is_of_part: bool) {
+        let RunRecord { ticket, run, number, flush, payload } = record;
+        let mut buffer = BlockBuffer::for_record(payload.len());
+        buffer.extend_from_slice(&payload);
+        if let Err(full) = self.log.append(Entry::Run { shard, run, number }, buffer) {
+            panic!("no space for {:?}, which was looked for before", full.entry);
+        }
+        self.writing.push_back(Appended { run, ticket, is_of_part });
+        if flush {
+            self.log.request_flush();
+        }
     }
 }
 

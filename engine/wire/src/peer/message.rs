@@ -12,7 +12,7 @@ use super::checkpoint::{CheckpointRecord, CheckpointTold};
 use super::frame::{Said, write_message_frame};
 use super::{
     Datum, DocketMessage, Fitness, Generations, Meeting, PeerFrame, PeerKind, PeerMessageError, RecordCopy,
-    ShardNews, trial, v6, v7, v8,
+    ShardNews, trial, v6, v7, v8, v9,
 };
 use crate::limits::{PEER_PART_BYTES_MAX, PEER_SLOTS_MAX, STRIPE_BYTES_MAX};
 use crate::manifest::ChosenList;
@@ -207,8 +207,9 @@ impl<'a> PeerMessage<'a> {
         let parts = v7::Parts::of(self);
         write_message_frame(out, Said { version, kind, tail }, |out| match version {
             EngineVersion::V7 => archive(&v7::Message::of(self, &parts), out),
-            EngineVersion::V8 | EngineVersion::V9 => archive(&v8::Message::of(self, &parts), out),
-            EngineVersion::TRIAL => archive(&trial::Message::of(v8::Message::of(self, &parts)), out),
+            EngineVersion::V8 => archive(&v8::Message::of(self, &parts), out),
+            EngineVersion::V9 => archive(&v9::Message::of(self, &parts), out),
+            EngineVersion::TRIAL => archive(&trial::Message::of(v9::Message::of(self, &parts)), out),
             _ => archive(&v6::Message::of(self, &parts.as_before), out),
         });
     }
@@ -225,9 +226,8 @@ impl<'a> PeerMessage<'a> {
         let read = |archive: &[u8]| {
             let message = match version {
                 EngineVersion::V7 => v7::access(archive).map(|message| message.read(tail)),
-                EngineVersion::V8 | EngineVersion::V9 => {
-                    v8::access(archive).map(|message| message.read(tail))
-                }
+                EngineVersion::V8 => v8::access(archive).map(|message| message.read(tail)),
+                EngineVersion::V9 => v9::access(archive).map(|message| message.read(tail)),
                 EngineVersion::TRIAL => trial::access(archive).map(|message| message.read(tail)),
                 _ => v6::access(archive).map(|message| message.read(tail)),
             };

@@ -19,6 +19,7 @@ mod trial;
 mod v6;
 mod v7;
 mod v8;
+mod v9;
 
 pub use checkpoint::{CheckpointOffer, CheckpointRecord, CheckpointTold, PartItem};
 pub use docket::{Chosen, DocketMessage, Promised};

@@ -4,24 +4,24 @@
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Serialize};
 
-use super::v8;
+use super::v9;
 
 /// One message.
 #[derive(Archive, Serialize)]
 pub(super) struct Message<'a> {
-    said: v8::Message<'a>,
+    said: v9::Message<'a>,
     /// [`MORE`].
     more: u64,
 }
 
 impl<'a> Message<'a> {
-    pub(super) fn of(said: v8::Message<'a>) -> Message<'a> {
+    pub(super) fn of(said: v9::Message<'a>) -> Message<'a> {
         Message { said, more: MORE }
     }
 }
 
-/// As [`v8::access`].
-pub(super) fn access(archive: &[u8]) -> Option<&v8::ArchivedMessage<'_>> {
+/// As [`v9::access`].
+pub(super) fn access(archive: &[u8]) -> Option<&v9::ArchivedMessage<'_>> {
     let message = rkyv::api::low::access::<ArchivedMessage<'_>, Failure>(archive).ok()?;
     (message.more.to_native() == MORE).then_some(&message.said)
 }

@@ -345,6 +345,7 @@ impl<'a> Message<'a> {
                         Item::Outcomes { first: first.0, last: last.0, time: time.0 }
                     }
                     PartItem::Keys { first, next } => Item::Keys { first, next },
+                    PartItem::Runs => panic!("no version before 9 announces runs (V2)"),
                     PartItem::Entities { number } => Item::Entities { number },
                     PartItem::Head { records } => Item::Head { records },
                 };

@@ -1,4 +1,4 @@
-//! What replicas say in versions 8 and 9: all that version 7 says, and what `repair.rs` has.
+//! What replicas say in version 8: all that version 7 says, and what `repair.rs` has.
 
 use rkyv::rancor::Failure;
 use rkyv::{Archive, Serialize};

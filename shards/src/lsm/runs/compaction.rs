@@ -5,8 +5,6 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use assize_wire::canary::{self, Canary};
-
 use super::range::{Snapshot, Total, Walk};
 use super::run::Run;
 use super::writer::{Finishing, Writer};
@@ -20,8 +18,6 @@ pub(super) struct Merge {
     pub(super) inputs: Snapshot,
     pub(super) writer: Writer,
     walk: Walk,
-    /// Only history may have a row that a tombstone hides.
-    has_oldest: bool,
     /// Of a full merge: what its checkpoint says, and what it has found so far (G18).
     totals: Option<[Total; 2]>,
     /// Rows that it is to read for those that have come meanwhile.
@@ -29,9 +25,9 @@ pub(super) struct Merge {
 }
 
 impl Merge {
-    pub(super) fn new(inputs: Snapshot, writer: Writer, has_oldest: bool, expected: Option<Total>) -> Merge {
+    pub(super) fn new(inputs: Snapshot, writer: Writer, expected: Option<Total>) -> Merge {
         let totals = expected.map(|expected| [expected, Total::default()]);
-        Merge { inputs, writer, walk: Walk::new(), has_oldest, totals, owed: 0 }
+        Merge { inputs, writer, walk: Walk::new(), totals, owed: 0 }
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -42,8 +38,9 @@ impl Merge {
         self.inputs.runs.iter().any(|input| input.id == run.id)
     }
 
-    /// `in_history` says whether history may have a row of an entity with this name and hash.
-    pub(super) fn step(&mut self, in_history: impl Fn(&Name, u64) -> bool, disk: &mut Disk) -> Finishing {
+    /// `has_older_row` says whether history, or a run below its inputs, may have a row of an entity with this name and
+    /// hash. Only then its tombstone stays. A full merge reads all of those itself.
+    pub(super) fn step(&mut self, has_older_row: impl Fn(&Name, u64) -> bool, disk: &mut Disk) -> Finishing {
         if self.walk.is_over() {
             if self.totals.is_some_and(|[expected, found]| expected != found) {
                 disk.damage.get_or_insert(Damage::Sum);
@@ -55,12 +52,9 @@ impl Merge {
         let Some(range) = range.flatten() else { return Finishing::Waits };
         let mut rows = range.rows();
         self.owed = (self.owed - rows.len() as i64).max(0);
-        if self.has_oldest || canary::armed(Canary::TombstoneDropped) {
-            let reads_history = self.is_full() || canary::armed(Canary::HistoryReturns);
-            rows.retain(|(hash, row)| {
-                row.state().is_present() || !reads_history && in_history(&row.name(), *hash)
-            });
-        }
+        rows.retain(|(hash, row)| {
+            row.state().is_present() || !self.is_full() && has_older_row(&row.name(), *hash)
+        });
         if let Some([_, found]) = &mut self.totals {
             found.add_all(rows.iter().map(|(_, row)| *row));
         }

@@ -7,10 +7,12 @@
 //! | `row.rs` | rows, pages and their order |
 //! | `run.rs` | a run's summary |
 //! | `filter.rs` | which hashes a run may have |
+//! | `page_tags.rs` | which kinds each of its pages has |
 //! | `batch.rs` | rows that wait to become a run |
 //! | `history.rs` | new entities that get no record, and their runs |
 //! | `history_batch.rs`, `history_filter.rs`, `prints.rs` | their rows in memory, and how one is found |
 //! | `ordered.rs` | rows of a checkpoint that come in order, and need no batch |
+//! | `part_runs.rs` | such rows become runs while a take-over or a restore stores them |
 //! | `sorting.rs` | another shard sorts those rows |
 //! | `writer.rs` | a run on its way to the disk |
 //! | `search.rs` | the newest row of one entity |
@@ -26,6 +28,8 @@ mod history;
 mod history_batch;
 mod history_filter;
 mod ordered;
+mod page_tags;
+mod part_runs;
 mod prints;
 mod probe;
 mod range;
@@ -40,10 +44,12 @@ use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
 
 use assize_wire::ShardId;
+use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SumDigest;
 
 pub use history::NewFilter;
-pub(crate) use ordered::{Hashed, rising_end};
+pub(crate) use ordered::{Hashed, hashed_rows, rising_end};
+pub use part_runs::{NotInOrder, PartRuns};
 pub use probe::{ProbedRun, probe_run};
 pub(crate) use range::{Amount, Reading, Total, Walk};
 pub use range::{RangeRead, Snapshot};
@@ -60,7 +66,7 @@ use batch::Batch;
 use compaction::Merge;
 use history::{History, Writing};
 use ordered::OrderedRuns;
-use writer::{Finishing, Writer};
+use writer::{Finishing, NewRuns, Writer};
 
 /// The runs of one shard.
 #[derive(Debug)]
@@ -69,7 +75,7 @@ pub(crate) struct Runs {
     /// Lists that a merge has replaced. Whoever still reads one keeps its segments (G16).
     earlier: Vec<Weak<[Arc<Run>]>>,
     grain: Grain,
-    pub(crate) next_id: u64,
+    pub(crate) new: NewRuns,
     /// Rows at which a batch is full.
     pub(crate) batch_rows: u32,
     open: Batch,
@@ -99,7 +105,7 @@ impl Runs {
             },
             earlier: Vec::new(),
             grain,
-            next_id: 0,
+            new: NewRuns { grain, last_id: 0, tags_pages: false },
             batch_rows: 1,
             open: Batch::default(),
             sealed: VecDeque::new(),
@@ -179,10 +185,7 @@ impl Runs {
 
     /// One step of the oldest batch of history. Returns what it adds to the sum of entities, unless it did nothing.
     pub(crate) fn write_history(&mut self, disk: &mut Disk) -> Option<SumDigest> {
-        let begin = |rows: u64| {
-            self.next_id += 1;
-            Writer::of_history(self.next_id, rows, false, &self.grain)
-        };
+        let begin = |rows: u64| self.new.begin_history(rows, false);
         match self.history.write(self.now.order, begin, disk) {
             Writing::Waits => None,
             Writing::Moved(sum) => Some(sum),
@@ -214,10 +217,8 @@ impl Runs {
         left: u64,
         disk: &mut Disk,
     ) -> &'a [Hashed<'b>] {
-        let begin = |expected: Option<u64>| {
-            self.next_id += 1;
-            Writer::new(self.next_id, expected.map_or(left, |rows| rows.min(left)), false, &self.grain)
-        };
+        let begin =
+            |expected: Option<u64>| self.new.begin(expected.map_or(left, |rows| rows.min(left)), false);
         self.ordered.take(rows, &self.grain, begin, disk)
     }
 
@@ -243,6 +244,15 @@ impl Runs {
                 Some(total)
             }
         }
+    }
+
+    /// For a checkpoint that this shard does not run from. It has so many rows at most, which rise in so many stretches
+    /// (G42).
+    pub(crate) fn begin_part(&mut self, rows_max: u64, stretches: u16, tags_pages: bool) -> PartRuns {
+        let new = NewRuns { tags_pages, ..self.new };
+        // Both may write to one log, so their ids must differ.
+        self.new.last_id += u64::from(stretches);
+        PartRuns::new(self.now.order, new, rows_max, stretches)
     }
 
     /// A batch has become this run.
@@ -289,10 +299,7 @@ impl Runs {
     /// One step of the oldest batch. True if it did something.
     pub(crate) fn write(&mut self, disk: &mut Disk) -> bool {
         let Some(batch) = self.sealed.front_mut() else { return false };
-        let writer: &mut Writer = self.writer.get_or_insert_with(|| {
-            self.next_id += 1;
-            Writer::new(self.next_id, batch.rows.into(), false, &self.grain)
-        });
+        let writer: &mut Writer = self.writer.get_or_insert_with(|| self.new.begin(batch.rows.into(), false));
         if !writer.has_room(disk) {
             return false;
         }
@@ -322,7 +329,13 @@ impl Runs {
             if !is_urgent && self.merges[at].owed == 0 {
                 continue;
             }
-            match self.merges[at].step(|name, hash| self.history.may_have(name, hash, &self.now), disk) {
+            let first_input = self.now.runs.iter().position(|run| self.merges[at].reads(run)).unwrap_or(0);
+            let has_older_row = |name: &Name, hash: u64| {
+                self.now.changes_with(name, hash, first_input).is_some()
+                    && !canary::armed(Canary::TombstoneDropped)
+                    || self.history.may_have(name, hash, &self.now) && !canary::armed(Canary::HistoryReturns)
+            };
+            match self.merges[at].step(has_older_row, disk) {
                 Finishing::Waits => continue,
                 Finishing::Moved => {}
                 Finishing::Done(run) => {
@@ -377,9 +390,8 @@ impl Runs {
             || self.wants_full_merge(total.count)
         {
             self.merges.drain(..).for_each(|merge| merge.give_up(disk));
-            self.next_id += 1;
-            let writer = Writer::new(self.next_id, total.count, true, &self.grain);
-            self.merges.push(Merge::new(self.unpinned(), writer, true, Some(total)));
+            let writer = self.new.begin(total.count, true);
+            self.merges.push(Merge::new(self.unpinned(), writer, Some(total)));
         }
         self.unpinned()
     }
@@ -471,17 +483,13 @@ impl Runs {
         let is_free = |run: &Run| !self.merges.iter().any(|merge| merge.reads(run));
         let rows = |inputs: &[Arc<Run>]| inputs.iter().map(|run| run.shape.rows).sum();
         if let Some(chosen) = compaction::choose(self.now.of_changes(), self.grain.fan_in as usize, is_free) {
-            // A full merge of history alone puts its run below these.
-            let has_oldest = chosen.start == 0 && !self.merges.iter().any(Merge::is_full);
             let inputs = self.now.with(self.now.of_changes()[chosen].into());
-            self.next_id += 1;
-            let writer = Writer::new(self.next_id, rows(&inputs.runs), true, &self.grain);
-            return Some(Merge::new(inputs, writer, has_oldest, None));
+            let writer = self.new.begin(rows(&inputs.runs), true);
+            return Some(Merge::new(inputs, writer, None));
         }
         let inputs = compaction::choose_history(self.now.of_history(), &self.grain, is_free)?;
-        self.next_id += 1;
-        let writer = Writer::of_history(self.next_id, rows(&inputs), true, &self.grain);
-        Some(Merge::new(self.now.with(inputs.into()), writer, false, None))
+        let writer = self.new.begin_history(rows(&inputs), true);
+        Some(Merge::new(self.now.with(inputs.into()), writer, None))
     }
 
     /// The run of a merge takes the place of its inputs.

@@ -4,9 +4,13 @@
 //! narrow range of hashes. A filter spreads its lines over all hashes, so it would match everything in that range.
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use assize_wire::checkpoint::SavedEntity;
+use assize_wire::version::ENGINE;
 
 use super::range::Total;
-use super::row::Row;
+use super::row::{Order, Row};
 use super::writer::{Finishing, Writer};
 use crate::Name;
 use crate::grain::Grain;
@@ -56,14 +60,19 @@ impl OrderedRuns {
         let Some(rising) = rising_end(rest, grain).filter(|_| self.begun < STRETCHES_MAX) else {
             return rest;
         };
-        self.open =
-            Some(Stretch { writer: begin(rows_of_stretch(rising)), last: None, total: Total::default() });
-        self.begun += 1;
+        self.begin(begin(rows_of_stretch(rising)));
         &rest[..rest.len() - self.extend(rising, disk)]
     }
 
+    /// Another stretch begins.
+    pub(super) fn begin(&mut self, writer: Writer) {
+        self.close();
+        self.open = Some(Stretch { writer, last: None, total: Total::default() });
+        self.begun += 1;
+    }
+
     /// Gives the open stretch rows for as long as they rise, and returns how many.
-    fn extend(&mut self, rows: &[Hashed<'_>], disk: &mut Disk) -> usize {
+    pub(super) fn extend(&mut self, rows: &[Hashed<'_>], disk: &mut Disk) -> usize {
         let Some(open) = &mut self.open else { return 0 };
         let mut count: usize = 0;
         while let Some(next @ (hash, row)) = rows.get(count)
@@ -98,6 +107,22 @@ impl OrderedRuns {
     pub(super) fn writers(&self) -> impl Iterator<Item = &Writer> {
         self.closed.iter().chain(&self.open).map(|stretch| &stretch.writer)
     }
+}
+
+/// The rows in a record of entities. None if any is of the engine, has a longer state, or is no entity.
+pub(crate) fn hashed_rows(
+    mut payload: &[u8],
+    order: Order,
+    state_bytes_max: usize,
+) -> Option<Vec<Hashed<'_>>> {
+    let mut rows: Vec<Hashed<'_>> = Vec::new();
+    while !payload.is_empty() {
+        let (saved, own, after) = SavedEntity::parse(payload).ok()?;
+        (saved.domain != ENGINE && saved.state.len() <= state_bytes_max).then_some(())?;
+        rows.push((order.hash(&Row(own).name()), Row(own)));
+        payload = after;
+    }
+    Some(rows)
 }
 
 /// The last rows as far as they rise, unless they are so few that this may be chance.

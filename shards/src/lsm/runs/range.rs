@@ -3,7 +3,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::ops::RangeInclusive;
+use core::ops::{Range, RangeInclusive};
 
 use assize_wire::checkpoint::SumDigest;
 
@@ -60,11 +60,6 @@ impl Snapshot {
             taken.rows <= limit.rows && taken.bytes <= limit.bytes
         };
         self.of_changes().iter().rev().take_while(fits).count()
-    }
-
-    /// The runs that have an id with one of these top bytes. Of other entities they may lack the newest rows.
-    pub(crate) fn with_any(&self, tags: Tags) -> Snapshot {
-        self.with(self.runs.iter().filter(|run| run.shape.tags.meets(tags)).cloned().collect())
     }
 
     /// Whether both are of one moment.
@@ -128,14 +123,53 @@ impl Snapshot {
     pub fn read(&self, hashes: RangeInclusive<u64>) -> RangeRead {
         let mut spans: Vec<Span> = Vec::new();
         for (run, of) in self.runs.iter().enumerate() {
-            let mut pages = of.pages_of(&hashes);
-            while !pages.is_empty() {
-                let place: Place = of.place_of(&pages);
-                spans.push(Span { run, page: pages.start, place, blocks: Vec::new() });
-                pages.start += place.bytes as usize / BLOCK_BYTES;
-            }
+            self.add_spans(run, of.pages_of(&hashes), &mut spans);
         }
         RangeRead { missing: spans.len(), spans, hashes, snapshot: self.clone() }
+    }
+
+    /// The same for a range that begins at this hash, and for the ids with one of these top bytes (G43). Of other
+    /// entities it may lack the newest rows. The fewer pages have such ids, the wider the range is.
+    pub(crate) fn read_tagged(&self, from: u64, tags: Tags) -> RangeRead {
+        let tagged = self.with(self.runs.iter().filter(|run| run.shape.tags.meets(tags)).cloned().collect());
+        let wanted_pages = tagged.pages_of_range();
+        let mut pages = wanted_pages;
+        loop {
+            let hashes = tagged.range_of(from, pages);
+            let spans = tagged.spans_with(&hashes, tags);
+            let read_pages: usize = spans.iter().map(|span| span.place.bytes as usize / BLOCK_BYTES).sum();
+            if 2 * read_pages as u64 >= wanted_pages || pages >= TAGGED_RANGE_STEPS * wanted_pages {
+                return RangeRead { missing: spans.len(), spans, hashes, snapshot: tagged };
+            }
+            pages *= 4;
+        }
+    }
+
+    fn spans_with(&self, hashes: &RangeInclusive<u64>, tags: Tags) -> Vec<Span> {
+        let mut spans: Vec<Span> = Vec::new();
+        for (run, of) in self.runs.iter().enumerate() {
+            let is_chosen = of.page_tags.chooser(tags);
+            let Range { mut start, end } = of.pages_of(hashes);
+            while let Some(first) = (start..end).find(|page| is_chosen(*page)) {
+                start = (first..end).find(|page| !is_chosen(*page)).unwrap_or(end);
+                self.add_spans(run, first..start, &mut spans);
+            }
+        }
+        spans
+    }
+
+    fn add_spans(&self, run: usize, mut pages: Range<usize>, spans: &mut Vec<Span>) {
+        while !pages.is_empty() {
+            let place: Place = self.runs[run].place_of(&pages);
+            spans.push(Span { run, page: pages.start, place, blocks: Vec::new() });
+            pages.start += place.bytes as usize / BLOCK_BYTES;
+        }
+    }
+
+    /// Whether its rows rise as those of every other replica do. They do, unless a test has cut the hashes.
+    #[must_use]
+    pub fn has_agreed_order(&self) -> bool {
+        self.order.mask == u64::MAX
     }
 
     /// Reads all entities, and tells `take` those of each range as a checkpoint holds them. `read` gives blocks.
@@ -177,6 +211,9 @@ impl Snapshot {
 
 /// A wide range has the pages of so many steps of a merge: 8 MiB.
 const WIDE_RANGE_STEPS: u64 = 32;
+
+/// A range that skips pages covers those of so many steps of a merge at most.
+const TAGGED_RANGE_STEPS: u64 = 64;
 
 /// So many rows, of so many bytes together.
 #[derive(Clone, Copy, Debug)]

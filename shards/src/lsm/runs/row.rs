@@ -97,13 +97,17 @@ impl Tags {
 
     #[inline]
     pub(super) fn add(&mut self, name: &Name) {
-        let tag = (name.id().0 >> 120) as usize;
+        let tag = tag_of(name);
         self.0[tag / 64] |= 1 << (tag % 64);
     }
 
     #[inline]
     pub(super) fn has(&self, name: &Name) -> bool {
-        let tag = (name.id().0 >> 120) as usize;
+        self.has_tag(tag_of(name))
+    }
+
+    #[inline]
+    pub(super) fn has_tag(&self, tag: usize) -> bool {
         self.0[tag / 64] >> (tag % 64) & 1 == 1
     }
 
@@ -114,6 +118,12 @@ impl Tags {
     pub(super) fn meets(self, other: Tags) -> bool {
         self.0.into_iter().zip(other.0).any(|(own, other)| own & other != 0)
     }
+}
+
+/// The top byte of its id.
+#[inline]
+pub(super) fn tag_of(name: &Name) -> usize {
+    (name.id().0 >> 120) as usize
 }
 
 /// Whether the page has room for as many bytes of rows as it names.

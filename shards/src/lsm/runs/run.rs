@@ -3,6 +3,7 @@
 //! It is stored behind the pages, in pieces (`pieces.rs`): the [`Shape`], the first hash of each page (8), the check
 //! of each page (4), and the filter. A run of history has no line of a filter. It has where each section of its
 //! fingerprints begins and the last one ends (4), each fingerprint (4), and the next byte of each hash.
+//! From version 9 on, another run ends with the [`PageTags`]: the bit of each top byte (2), and those of each page (2).
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -12,6 +13,7 @@ use assize_wire::checkpoint::ListedRun;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::filter::Filter;
+use super::page_tags::PageTags;
 use super::prints::Prints;
 use super::row::{Tags, check_of_page, has_its_rows};
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
@@ -29,6 +31,7 @@ pub(crate) struct Run {
     /// One of these two is empty.
     pub(super) filter: Filter,
     pub(super) prints: Prints,
+    pub(super) page_tags: PageTags,
     /// The records of its pages, and then those of its summary.
     pub(super) records: Vec<Place>,
     /// Of the pieces of its summary.
@@ -42,9 +45,17 @@ pub(super) struct Shape {
     pub(super) row_bytes: u64,
     pub(super) pages: u64,
     /// Pages of each record but the last.
-    pub(super) record_pages: u64,
+    pub(super) record_pages: u32,
+    /// 1 if the summary ends with the tags of its pages, or else 0.
+    pub(super) has_page_tags: u32,
     pub(super) filter_lines: u64,
     pub(super) tags: Tags,
+}
+
+impl Shape {
+    fn page_records(&self) -> u64 {
+        self.pages.div_ceil(self.record_pages.into())
+    }
 }
 
 impl Run {
@@ -77,7 +88,8 @@ impl Run {
             && (shape.filter_lines > 0 || (1..=most / 5).contains(&shape.rows))
             && shape.pages <= most / 12
             && shape.record_pages > 0
-            && shape.pages.div_ceil(shape.record_pages) == u64::from(listed.page_records);
+            && shape.has_page_tags <= 1
+            && shape.page_records() == u64::from(listed.page_records);
         if is_sound {
             (self.firsts, self.checks) = (vec![0; shape.pages as usize], vec![0; shape.pages as usize]);
             self.filter = Filter::of_lines(shape.filter_lines as usize);
@@ -85,12 +97,15 @@ impl Run {
             if shape.filter_lines == 0 {
                 self.prints = Prints::zeroed(shape.rows as usize);
             }
+            if shape.has_page_tags == 1 {
+                self.page_tags = PageTags::zeroed(shape.pages as usize);
+            }
         }
         is_sound
     }
 
     fn scatter(&mut self, number: usize, piece: &[u8]) -> bool {
-        let Run { shape, firsts, checks, filter, prints, .. } = self;
+        let Run { shape, firsts, checks, filter, prints, page_tags, .. } = self;
         let arrays = &mut [
             shape.as_mut_bytes(),
             firsts.as_mut_bytes(),
@@ -99,11 +114,13 @@ impl Run {
             prints.starts.as_mut_bytes(),
             prints.bits.as_mut_bytes(),
             prints.next_bytes.as_mut_bytes(),
+            page_tags.bits.as_mut_bytes(),
+            page_tags.pages.as_mut_bytes(),
         ];
         pieces::scatter(arrays, number, piece)
     }
 
-    fn arrays(&self) -> [&[u8]; 7] {
+    fn arrays(&self) -> [&[u8]; 9] {
         [
             self.shape.as_bytes(),
             self.firsts.as_bytes(),
@@ -112,6 +129,8 @@ impl Run {
             self.prints.starts.as_bytes(),
             self.prints.bits.as_bytes(),
             self.prints.next_bytes.as_bytes(),
+            self.page_tags.bits.as_bytes(),
+            self.page_tags.pages.as_bytes(),
         ]
     }
 
@@ -142,12 +161,12 @@ impl Run {
     /// Whether this is the run `id`, and its record of this number has another payload.
     pub(super) fn refutes(&self, id: u64, number: u64, payload: &[u8]) -> bool {
         self.id == id
-            && match number.checked_sub(self.shape.pages.div_ceil(self.shape.record_pages)) {
+            && match number.checked_sub(self.shape.page_records()) {
                 Some(piece) => self.piece_checks.get(piece as usize) != Some(&pieces::check_of(payload)),
                 None => {
                     let mut pages = payload
                         .chunks(BLOCK_BYTES)
-                        .zip(&self.checks[(number * self.shape.record_pages) as usize..]);
+                        .zip(&self.checks[number as usize * self.shape.record_pages as usize..]);
                     pages.any(|(block, check)| {
                         block.get(..BLOCK_BYTES - HEADER_BYTES).map(check_of_page) != Some(*check)
                     })
@@ -160,7 +179,7 @@ impl Run {
     }
 
     pub(super) fn listed(&self) -> ListedRun {
-        let page_records = self.shape.pages.div_ceil(self.shape.record_pages) as u32;
+        let page_records = self.shape.page_records() as u32;
         ListedRun { id: self.id, page_records, records: self.records.len() as u32 }
     }
 

@@ -5,6 +5,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::filter::Filter;
+use super::page_tags::PageTags;
 use super::prints::Prints;
 use super::row::{PAGE_BYTES, Row, check_of_page};
 use super::run::{Run, Shape};
@@ -35,15 +36,44 @@ pub(super) enum Finishing {
     Done(Box<Run>),
 }
 
-impl Writer {
-    /// Its filter is made for so many rows.
-    pub(super) fn new(id: u64, rows: u64, of_merge: bool, grain: &Grain) -> Writer {
-        let shape = Shape { record_pages: grain.record_pages.into(), ..Shape::default() };
+/// Begins the runs of one shard.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NewRuns {
+    pub(super) grain: Grain,
+    /// The next run gets the id above this one.
+    pub(crate) last_id: u64,
+    /// Whether runs of changes tag their pages (G43). No program before version 9 reads such a run.
+    pub(crate) tags_pages: bool,
+}
+
+impl NewRuns {
+    /// A run of changes, whose filter is made for so many rows.
+    pub(super) fn begin(&mut self, rows: u64, of_merge: bool) -> Writer {
+        let mut writer = self.begin_empty(of_merge);
+        writer.run.filter = Filter::for_rows(rows);
+        if self.tags_pages {
+            writer.run.shape.has_page_tags = 1;
+            writer.run.page_tags = PageTags::zeroed(0);
+        }
+        writer
+    }
+
+    /// A run of history, of so many rows.
+    pub(super) fn begin_history(&mut self, rows: u64, of_merge: bool) -> Writer {
+        let mut writer = self.begin_empty(of_merge);
+        writer.is_history = true;
+        writer.run.prints = Prints::for_rows(rows as usize);
+        writer
+    }
+
+    fn begin_empty(&mut self, of_merge: bool) -> Writer {
+        self.last_id += 1;
+        let shape = Shape { record_pages: self.grain.record_pages, ..Shape::default() };
         Writer {
-            run: Run { id, shape, filter: Filter::for_rows(rows), ..Run::default() },
+            run: Run { id: self.last_id, shape, ..Run::default() },
             of_merge,
             is_history: false,
-            page_rows: grain.page_rows,
+            page_rows: self.grain.page_rows,
             record: Vec::new(),
             page: 0,
             rows: 0,
@@ -51,15 +81,9 @@ impl Writer {
             is_closed: false,
         }
     }
+}
 
-    /// The same for a run of history.
-    pub(super) fn of_history(id: u64, rows: u64, of_merge: bool, grain: &Grain) -> Writer {
-        let mut writer = Writer { is_history: true, ..Writer::new(id, 0, of_merge, grain) };
-        writer.run.filter = Filter::default();
-        writer.run.prints = Prints::for_rows(rows as usize);
-        writer
-    }
-
+impl Writer {
     /// Whether more may be given to it now. What waits for the disk is bounded so.
     pub(super) fn has_room(&mut self, disk: &mut Disk) -> bool {
         while let Some(place) = self.under_way.front().and_then(|ticket| disk.take_written(*ticket)) {
@@ -90,6 +114,7 @@ impl Writer {
             self.run.prints.push(hash);
         } else {
             self.run.filter.add(hash);
+            self.run.page_tags.add(&row.name());
         }
         self.run.shape.rows += 1;
         self.run.shape.row_bytes += row.0.len() as u64;
@@ -113,6 +138,7 @@ impl Writer {
             self.run.shape.filter_lines = self.run.filter.lines.len() as u64;
             self.run.firsts.shrink_to_fit();
             self.run.checks.shrink_to_fit();
+            self.run.page_tags.pages.shrink_to_fit();
         }
         let (given, all) = (self.run.piece_checks.len(), self.run.pieces());
         if given < all {
@@ -148,6 +174,7 @@ impl Writer {
             self.run.id
         );
         self.run.firsts.push(hash);
+        self.run.page_tags.begin_page();
     }
 
     fn end_page(&mut self) {

@@ -8,6 +8,7 @@ use assize_wal::follow::read_record;
 use assize_wal::memory::Random;
 use assize_wal::recovery::{Peers, ScannedRecord, scan_log};
 use assize_wal::{Entry, Quarantine, RecordLocation};
+use assize_wire::checkpoint::ListedRun;
 use assize_wire::{CoreId, EngineVersion, Slot};
 
 use super::options::ClusterOptions;
@@ -404,10 +405,11 @@ impl ClusterWorld {
         world
     }
 
-    /// E12, G40: a rebuilt replica takes ten times as many timers over as its cache has records.
+    /// E12, G40, G42: a rebuilt replica takes ten times as many timers over as its cache has records. From version 9
+    /// on, it has them in runs before it starts again.
     #[must_use]
-    pub fn timers_taken_over(seed: u64) -> ClusterWorld {
-        let shape = Shape { has_timers: true, checkpoint_bytes: 60 << 10, ..old_shape() };
+    pub fn timers_taken_over(seed: u64, lock: EngineVersion) -> ClusterWorld {
+        let shape = Shape { has_timers: true, checkpoint_bytes: 60 << 10, lock, ..old_shape() };
         let mut options = ClusterOptions::calm(3, shape);
         options.senders = false;
         let mut world = ClusterWorld::format(&options, seed);
@@ -426,10 +428,10 @@ impl ClusterWorld {
         world.cluster.replicas[rebuilt].rebuild();
         world.cluster.replicas[rebuilt].expected.doubt = true;
         world.start(rebuilt);
-        world.wait("it is rebuilt", |world| {
-            let replica = &world.cluster.replicas[rebuilt];
-            replica.seen.taken_over > 0 && replica.is_ready()
-        });
+        world.wait("it has a copy", |world| world.cluster.replicas[rebuilt].seen.taken_over > 0);
+        let has_runs = world.cluster.replicas[rebuilt].starts_from_runs();
+        hold!("healing", has_runs == (lock >= EngineVersion::V9), "G42: under {lock:?}, runs: {has_runs}");
+        world.wait("it is rebuilt", |world| world.cluster.replicas[rebuilt].is_ready());
         let [known, all] = [rebuilt, leader].map(|at| world.cluster.replicas[at].timers());
         hold!("healing", known == all && all > 40, "G40: it knows {known} of {all} timers");
         world.finish();
@@ -485,6 +487,15 @@ impl Replica {
             );
         }
         records
+    }
+
+    /// Whether a part of its active checkpoint lists runs.
+    fn starts_from_runs(&mut self) -> bool {
+        let active = self.superblock().checkpoint.map(|checkpoint| checkpoint.slot);
+        self.old_records(false).iter().any(|record| {
+            matches!(record.header.entry, Entry::Part { slot, .. } if Some(slot) == active)
+                && ListedRun::behind_head(&record.payload).is_ok_and(|(_, runs)| !runs.is_empty())
+        })
     }
 
     fn still_damaged(&mut self) -> Option<RecordLocation> {

@@ -25,7 +25,16 @@ fn e10_a_passing_leap_neither_fires_nor_parks_a_timer() {
 
 #[test]
 fn e12_g40_a_replica_knows_the_timers_that_it_has_taken_over() {
-    each_seed("e12_g40", 0..10, |seed| drop(ClusterWorld::timers_taken_over(seed)));
+    each_seed("e12_g40", 0..10, |seed| {
+        drop(ClusterWorld::timers_taken_over(seed, assize_wire::EngineVersion::V8))
+    });
+}
+
+#[test]
+fn e12_g42_a_replica_takes_rows_over_as_runs_and_knows_their_timers() {
+    each_seed("e12_g42", 0..10, |seed| {
+        drop(ClusterWorld::timers_taken_over(seed, assize_wire::EngineVersion::V9))
+    });
 }
 
 #[test]

@@ -58,7 +58,7 @@ pub(super) fn write(
     let agreed: &mut Agreed = &mut *who.agreed;
     let cluster = agreed.cluster;
     let identity = LogIdentity { cluster, record_key, replica, log: LogId(0), segment_bytes };
-    let mut founding = Founding::new(&mut device, identity);
+    let mut founding = Founding::new(&mut device, identity, states.logic().engine());
     let mut stored = copy_outcomes(backup, recovered, to, &mut founding, progress)?;
     let first = states.slot();
     // Nothing in a backup says whether its readers need the changes.

@@ -1,5 +1,7 @@
 //! History beside a map: through changes, checkpoints, merges and starts.
 
+mod starts;
+
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec;
@@ -65,18 +67,23 @@ impl Shelved {
         }
     }
 
+    fn append(&mut self, run: u64, payload: Vec<u8>) -> Place {
+        let offset = self.log.len();
+        self.log.extend([0; HEADER_BYTES].iter().chain(&payload));
+        self.log.resize(self.log.len().next_multiple_of(BLOCK_BYTES), 0);
+        let place = Place { log: 0, offset: offset as u64, bytes: (self.log.len() - offset) as u32 };
+        self.records.entry(run).or_default().push((place, payload));
+        place
+    }
+
     fn serve(&mut self) -> bool {
-        let Store { entities, disk, .. } = &mut self.store;
-        let mut any = entities.begin_loads(disk);
-        while let Some(record) = disk.writes.iter_mut().find_map(|writes| writes.pop_front()) {
-            let offset = self.log.len();
-            self.log.extend([0; HEADER_BYTES].iter().chain(&record.payload));
-            self.log.resize(self.log.len().next_multiple_of(BLOCK_BYTES), 0);
-            let place = Place { log: 0, offset: offset as u64, bytes: (self.log.len() - offset) as u32 };
-            disk.handle_written(record.ticket, place);
-            self.records.entry(record.run).or_default().push((place, record.payload));
+        let mut any = self.store.entities.begin_loads(&mut self.store.disk);
+        while let Some(record) = self.store.disk.writes.iter_mut().find_map(|writes| writes.pop_front()) {
+            let place = self.append(record.run, record.payload);
+            self.store.disk.handle_written(record.ticket, place);
             any = true;
         }
+        let Store { entities, disk, .. } = &mut self.store;
         while let Some(read) = disk.reads.pop_back() {
             let blocks = &self.log[read.place.offset as usize..][..read.place.bytes as usize];
             if !entities.handle_page(&read, Some(blocks), disk) {
