@@ -198,7 +198,7 @@ impl Snapshot {
         mut read: impl FnMut(Place) -> Option<Vec<u8>>,
         mut take: impl FnMut(&RangeRead),
     ) -> Result<(), Damage> {
-        for hashes in self.ranges(u64::MAX) {
+        for hashes in self.wide_ranges() {
             let mut range: RangeRead = self.read(hashes);
             for (number, place) in range.places().enumerate().collect::<Vec<_>>() {
                 range.fill(number, read(place).ok_or(Damage::Disk(place))?)?;
