@@ -1,5 +1,6 @@
 //! `assize format`: what the options say all replicas agree on, and a data directory for it.
 
+use assize_ctl::archive::founding;
 use assize_device::DeviceOptions;
 use assize_domain::DomainRegistry;
 use assize_setup::{NewDisk, allowed_cpus};
@@ -63,6 +64,14 @@ pub fn format_on(
     let fit = assize_setup::check_tables(&agreed, &config.config.memory, state_bytes_max);
     warnings
         .extend(fit.err().map(|tables| format!("the memory runs out before the tables are full: {tables}")));
+    let data = &config.config.data_directory;
+    if disk == NewDisk::First && founding::was_begun(data) {
+        warnings.push(format!(
+            "a restore into {} was cut off, and this new cluster has none of its data. To restore, empty the directory and \
+             repeat that command. Otherwise remove the folder `restoring.incomplete` there",
+            data.display()
+        ));
+    }
     Ok(FormatReport { agreed, warnings })
 }
 

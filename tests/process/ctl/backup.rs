@@ -139,6 +139,17 @@ fn check_refusals(site: &Site, backups: &Path, taken: &Value) {
     assert!(output.status.code() == Some(4) && said.contains("is a backup"), "{said}");
 }
 
+#[test]
+fn serve_and_format_name_a_restore_that_was_cut_off() {
+    let site = Site::new(Settings::small());
+    fs::create_dir_all(site.data().join("restoring.incomplete")).expect("a folder");
+    let served = site.run("serve", &[]);
+    assert_eq!(served.status.code(), Some(4));
+    assert!(text(&served).contains("If a restore into it was cut off, repeat that"), "{}", text(&served));
+    let formatted = text(&site.run("format", &[]));
+    assert!(formatted.contains("was cut off, and this new cluster has none of its data"), "{formatted}");
+}
+
 /// EmptyRefused, BackupKept, KeptWereEvaluated, UnequalRefused, NothingRestoredUnequal: of nothing there is no backup,
 /// one of what a disk has changed is not kept, and what is not what it was is not restored.
 #[test]

@@ -77,7 +77,11 @@ impl fmt::Display for SuperblockError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SuperblockError::NotFormatted => {
-                write!(f, "the data directory holds no superblock: format it first, or name the right one")
+                write!(
+                    f,
+                    "the data directory holds no superblock: format it first, or name the right one. If a restore into it \
+                     was cut off, repeat that instead"
+                )
             }
             SuperblockError::Corrupt { copies: [first, second] } => write!(
                 f,

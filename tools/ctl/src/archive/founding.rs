@@ -144,6 +144,12 @@ pub fn restore(
     })
 }
 
+/// Whether a restore has begun there, and has not ended.
+#[must_use]
+pub fn was_begun(data: &Path) -> bool {
+    backup::was_begun(data)
+}
+
 /// Whether a restore was killed while it moved its logs into place.
 #[must_use]
 pub fn was_interrupted(data: &Path) -> bool {
