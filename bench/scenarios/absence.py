@@ -44,14 +44,17 @@ def for_seconds(seconds: float) -> Callable[[], bool]:
 def watch_return(cluster: Replicas, absent: int) -> Figures:
     """Until the follower has a checkpoint that was taken after its return."""
     slot = cluster.metric(0, 'slot{mark="published"}')
+    log = cluster.folder / f"replica-{absent}.log"
+    began = time.monotonic()
+    copy: Figures = {}
 
     def is_back() -> bool:
+        if not copy and "taken-over" in log.read_text():
+            copy["copy s"] = time.monotonic() - began
         return cluster.request(absent, "/readyz")[0] == 200 and cluster.metric(absent, 'slot{mark="checkpoint"}') > slot
 
-    began = time.monotonic()
     figures = watch_replay(cluster, is_back)
-    log = (cluster.folder / f"replica-{absent}.log").read_text()
-    return figures | {"back s": time.monotonic() - began, "take-overs": log.count("taken-over")}
+    return figures | copy | {"back s": time.monotonic() - began, "take-overs": log.read_text().count("taken-over")}
 
 
 @contextmanager
