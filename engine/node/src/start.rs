@@ -32,7 +32,7 @@ use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::sizing::{Sizes, Sizing};
 use crate::standing::{Greeting, Now, Standing};
-use crate::storage::{OutcomeStream, Storage};
+use crate::storage::{OutcomeStream, Storage, run_id_floor};
 
 /// What a core is made of.
 pub struct CoreConfig {
@@ -130,7 +130,7 @@ impl Core {
         let own = (greeting.replica, federation.identity.failure_domain);
         for shard in &mut shards {
             shard.handle_failure_domain(own.0, own.1);
-            shard.store.number_runs_above(storage.log.incarnation().0 << RUNS_OF_A_START_BITS);
+            shard.store.number_runs_above(run_id_floor(storage.log.incarnation()));
             shard.handle_members(if canary::armed(Canary::OldVotersCompare) { first } else { members });
         }
         let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);
@@ -242,6 +242,3 @@ impl ControlStart {
         })
     }
 }
-
-/// A run's id is its start's incarnation, and so many bits that count the runs of that start.
-const RUNS_OF_A_START_BITS: u32 = 36;

@@ -427,10 +427,15 @@ impl Shard {
         }
     }
 
-    /// The runs of a part that gets so many rows at most, from so many such shards (G42).
-    pub fn runs_of_ordered(&mut self, rows_max: u64, shards: u16) -> PartRuns {
-        let tags_pages = self.logic.engine() >= EngineVersion::V9;
-        self.store.entities.runs.begin_part(rows_max, shards, tags_pages)
+    /// The runs of a new replica's part, with ids above `id_floor`. It gets so many rows at most, from so many such
+    /// shards (G42).
+    #[must_use]
+    pub fn runs_of_ordered(&self, id_floor: u64, rows_max: u64, shards: u16) -> PartRuns {
+        let runs = &self.store.entities.runs;
+        let mut new = runs.new;
+        new.last_id = id_floor;
+        new.tags_pages = self.logic.engine() >= EngineVersion::V9;
+        PartRuns::new(runs.now().order, new, rows_max, shards)
     }
 
     /// The slot of a checkpoint was examined, and none above it.

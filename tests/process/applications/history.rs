@@ -74,7 +74,7 @@ fn g24_history_stays_whole_past_a_kill_a_take_over_and_a_restore_to_other_shards
 }
 
 #[test]
-fn g42_a_restored_ledger_starts_from_runs_knows_its_timers_and_reads_nothing_for_new_transfers() {
+fn g42_g44_a_restored_ledger_starts_from_runs_knows_its_timers_and_reads_nothing_for_new_transfers() {
     let mut site = Site::new(Settings::small());
     site.application.set(Some("ledger"));
     site.more.replace("[memory]\nentities = \"16MiB\"\n".to_owned());
@@ -115,6 +115,9 @@ fn g42_a_restored_ledger_starts_from_runs_knows_its_timers_and_reads_nothing_for
             "0",
             "--shards",
             &count,
+            // G44: the replay then writes and merges runs beside those of the restore before.
+            "--memory",
+            "1MiB",
         ];
         let restored = run_in(None, &built("examples/applications")).args(restore).output().unwrap();
         assert!(restored.status.success(), "{}", text(&restored));
@@ -131,10 +134,10 @@ fn g42_a_restored_ledger_starts_from_runs_knows_its_timers_and_reads_nothing_for
         assert!(engine.said().lines().any(skips), "G20: {}", engine.said());
         ask_until(&engine, "/readyz", |answer| answer.status == 200);
         assert_eq!(metric(&engine, "timers"), 1);
-        send(&engine, sent, 10_000);
-        sent += 10_000;
+        send(&engine, sent, 20_000);
+        sent += 20_000;
         let reads = metric(&engine, "page_reads_total");
-        assert!(reads < 200, "{reads} reads for 10,000 new transfers");
+        assert!(reads < 200, "{reads} reads for 20,000 new transfers");
         assert_eq!(listed(&engine, "account"), 22);
         engine.stop();
     }

@@ -27,7 +27,7 @@ use assize_wire::{
 
 use super::part::{Part, PartFault, Progress, payload_bytes_max};
 use crate::retrace::{Retrace, RetraceError};
-use crate::storage::{LogIds, Shelf};
+use crate::storage::{LogIds, Shelf, run_id_floor};
 
 /// Writes it.
 pub struct Founding<'a> {
@@ -124,7 +124,9 @@ impl<'a> Founding<'a> {
             }
             let shard = &mut states.shards_mut()[seat];
             let id = shard.id();
-            let runs = shard.always_needs_runs().then(|| shard.runs_of_ordered(shard.counters().entities, 1));
+            let rows = shard.counters().entities;
+            let runs =
+                shard.always_needs_runs().then(|| shard.runs_of_ordered(run_id_floor(INCARNATION), rows, 1));
             self.add_shard(runs);
             let mut copying = Copying { founding: &mut self, states };
             loop {
@@ -160,7 +162,9 @@ impl<'a> Founding<'a> {
             old.iter_mut().for_each(Shard::order_entities);
         }
         for _ in 0..routing.shards {
-            self.add_shard(needs_runs.then(|| old[0].runs_of_ordered(rows_max, old_count)));
+            self.add_shard(
+                needs_runs.then(|| old[0].runs_of_ordered(run_id_floor(INCARNATION), rows_max, old_count)),
+            );
         }
         for seat in 0..states.shards_mut().len() {
             while !states.shards_mut()[seat].begin_whole_checkpoint(tip.time) {

@@ -319,7 +319,8 @@ impl Part {
         Ok(Progress::Moved)
     }
 
-    /// Takes up a record of a peer's part, or of a backup's, if there is space for it now; [`Progress::Waits`] if not yet.
+    /// Takes up a record of a peer's part, or of a backup's, if there is space for it now.
+    /// [`Progress::Waits`] if not yet.
     pub(super) fn receive(
         &mut self,
         slot: Slot,

@@ -58,7 +58,7 @@ pub(crate) use read_back::ReadFor;
 use read_back::Reading;
 pub(crate) use retention::Retention;
 use scrubber::Scrubber;
-pub(crate) use shelf::{Shelf, ShelfFault};
+pub(crate) use shelf::{Shelf, ShelfFault, run_id_floor};
 pub use shelf::{location_of, place_of};
 pub use space::segments_ahead_min;
 pub(crate) use space::{Promised, Room, stripe_events_max};
@@ -302,8 +302,8 @@ impl<T: Copy> Storage<T> {
         self.accepts.handle_checkpoint(active.log_from);
     }
 
-    /// A restore or a take-over may store all entities as parts. Beside runs the later parts are small, so that room goes
-    /// back to the disk (G35).
+    /// A restore or a take-over may store all entities as parts. Beside runs the later parts are small, so that room
+    /// goes back to the disk (G35).
     fn shrink_parts(&mut self, out: &mut Outbox) {
         let log = self.parts.identity().log;
         let surplus = core::iter::from_fn(|| self.parts.poll_surplus());

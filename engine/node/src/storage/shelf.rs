@@ -9,7 +9,7 @@ use assize_wal::{
     BLOCK_BYTES, BlockBuffer, Durable, Entry, Log, LogIdentity, LogSpace, OperationId, RecordLocation,
     SegmentId,
 };
-use assize_wire::ShardId;
+use assize_wire::{Incarnation, ShardId};
 use zerocopy::IntoBytes;
 
 /// One shard's log of runs, and what is under way there.
@@ -38,6 +38,15 @@ pub(crate) enum ShelfFault {
     /// This record cannot be read back.
     Unreadable(RecordLocation),
 }
+
+/// The runs that this incarnation stores get ids above this one (G44). Incarnation 0 stores nothing, so its ids are
+/// free for the scratch runs of a command that evaluates slots again.
+pub(crate) fn run_id_floor(incarnation: Incarnation) -> u64 {
+    assert!(incarnation.0 > 0, "G44: incarnation 0 stores no run");
+    incarnation.0 << RUNS_OF_AN_INCARNATION_BITS
+}
+
+const RUNS_OF_AN_INCARNATION_BITS: u32 = 36;
 
 /// Where a record lies, as a shard says it. `identity` is that of any log of the replica.
 #[must_use]

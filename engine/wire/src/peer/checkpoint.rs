@@ -65,8 +65,8 @@ pub enum PartItem {
         /// Number of the one after the last.
         next: u64,
     },
-    /// From version 9: a copy of the head. It says that the entities come from runs: first those of the engine, and then
-    /// the others in the order of their hashes (G42).
+    /// From version 9: a copy of the head. It says that the entities come from runs: first those of the engine, and
+    /// then the others in the order of their hashes (G42).
     Runs,
     /// Entities.
     Entities {

@@ -130,6 +130,7 @@ impl Runs {
 
     /// Adds a run. Unless it is of history, it is newer than all others.
     pub(crate) fn push(&mut self, run: Run) {
+        assert!(self.all().iter().all(|other| other.id != run.id), "G44: two runs have the id {}", run.id);
         let at: usize = if run.is_history() { self.now.history } else { self.all().len() };
         let mut runs: Vec<Arc<Run>> = self.all().to_vec();
         runs.insert(at, Arc::new(run));
@@ -246,11 +247,10 @@ impl Runs {
         }
     }
 
-    /// For a checkpoint that this shard does not run from. It has so many rows at most, which rise in so many stretches
-    /// (G42).
+    /// For a peer's checkpoint. It has so many rows at most, which rise in so many stretches (G42).
     pub(crate) fn begin_part(&mut self, rows_max: u64, stretches: u16, tags_pages: bool) -> PartRuns {
         let new = NewRuns { tags_pages, ..self.new };
-        // Both may write to one log, so their ids must differ.
+        // Both write to one log, so their ids must differ.
         self.new.last_id += u64::from(stretches);
         PartRuns::new(self.now.order, new, rows_max, stretches)
     }

@@ -36,7 +36,7 @@ pub struct PartRuns {
 pub struct NotInOrder;
 
 impl PartRuns {
-    pub(super) fn new(order: Order, new: NewRuns, rows_max: u64, stretches: u16) -> PartRuns {
+    pub(crate) fn new(order: Order, new: NewRuns, rows_max: u64, stretches: u16) -> PartRuns {
         PartRuns {
             order,
             new,
