@@ -56,7 +56,7 @@ impl Salvage {
         self.header.digest == xxhash_rust::xxh3::xxh3_64(guess.payload())
     }
 
-    /// The record, if these blocks surely differ from it in one bit. That is decay, and no torn write.
+    /// The record, if these blocks surely differ from it in one bit. That is decay, unless it was never durable.
     #[must_use]
     pub fn corrected(&self, blocks: &[u8]) -> Option<BlockBuffer> {
         let record =

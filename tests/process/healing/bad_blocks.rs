@@ -74,8 +74,10 @@ fn e8_a_start_reads_past_one_wrong_bit_in_every_record() {
     engine.wait_until_said("a checkpoint is active", 1);
     engine.stop();
     let all = [OUTCOMES, PARTS, KEYS, RUNS].map(|log| records(&site.data(), log)).concat();
-    all.iter().for_each(|record| spoil(&site.data(), *record, 1));
     (site.settings.log, site.settings.checkpoint_bytes) = ("scrub_every = \"1s\"", "256MiB");
+    // The cuts of this start show that the last records were durable, too (E23).
+    site.start().stop();
+    all.iter().for_each(|record| spoil(&site.data(), *record, 1));
     let mut engine = site.start();
     shop.check(&mut engine.client());
     engine.wait_until_said("block-repaired", all.len());

@@ -239,6 +239,13 @@ pub(super) struct Scanner<'a> {
     corrects: bool,
 }
 
+/// A record that is whole, or that one corrected bit makes whole.
+struct Readable {
+    record: ScannedRecord,
+    /// What the correction has mended.
+    corrected: Option<RecordFault>,
+}
+
 impl Scanner<'_> {
     fn follow_chain(&mut self, scan: &mut LogScan) {
         let mut incarnation = scan.records.last().map_or(Incarnation(0), |record| record.header.incarnation);
@@ -401,7 +408,33 @@ impl Scanner<'_> {
         Ok(record)
     }
 
+    /// The record at this offset. One with a wrong bit counts only if it is known to have been durable (E23): a torn
+    /// write of sparse bytes may lack just one bit, too.
     pub(super) fn whole_record(&mut self, offset: u64) -> Result<ScannedRecord, RecordFault> {
+        let Readable { record, corrected } = self.readable_record(offset)?;
+        match corrected {
+            Some(fault) if !self.was_durable(&record.header) => Err(fault),
+            _ => Ok(record),
+        }
+    }
+
+    /// Whether the cut, or a record that follows this one in the chain, says that it was durable.
+    fn was_durable(&mut self, header: &RecordHeader) -> bool {
+        let end = header.offset + header.record_bytes() as u64;
+        self.cut.is_some_and(|cut| end <= cut.offset)
+            || core::iter::successors(Some(*header), |last| self.follower_of(last))
+                .any(|later| end <= later.durable_through)
+    }
+
+    fn follower_of(&mut self, header: &RecordHeader) -> Option<RecordHeader> {
+        let next_segment = self.window.identity.start_of(header.segment.next());
+        [header.offset + header.record_bytes() as u64, next_segment].into_iter().find_map(|offset| {
+            let next = self.readable_record(offset).ok()?.record.header;
+            (next.previous == header.checksum).then_some(next)
+        })
+    }
+
+    fn readable_record(&mut self, offset: u64) -> Result<Readable, RecordFault> {
         let identity = self.window.identity;
         if self.segments.binary_search(&identity.segment_of(offset)).is_err() {
             return Err(RecordFault::NoSegment);
@@ -413,8 +446,8 @@ impl Scanner<'_> {
         let correct = |fault| {
             self.corrects.then(|| Salvage { identity, header }.corrected(record)).flatten().ok_or(fault)
         };
-        let corrected: Option<BlockBuffer> =
-            header.check(&identity, record).err().map(correct).transpose()?;
+        let fault = header.check(&identity, record).err();
+        let corrected: Option<BlockBuffer> = fault.map(correct).transpose()?;
         let record: &[u8] = corrected.as_ref().map_or(record, BlockBuffer::as_blocks_bytes);
         let payload = &record[RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + header.payload_bytes as usize];
         let (payload, enclosed) = match header.encloses() {
@@ -428,7 +461,9 @@ impl Scanner<'_> {
             }
         };
         let payload = if keeps_payload(&header.entry) { Box::from(payload) } else { Box::default() };
-        Ok(ScannedRecord { header, location: identity.location(offset, bytes as u32), payload, enclosed })
+        let record =
+            ScannedRecord { header, location: identity.location(offset, bytes as u32), payload, enclosed };
+        Ok(Readable { record, corrected: fault })
     }
 
     fn least_incarnation(&self, offset: u64, incarnation: Incarnation) -> Incarnation {

@@ -19,3 +19,4 @@ mod peers;
 mod rules;
 mod scrub;
 mod segments;
+mod wrong_bit;
