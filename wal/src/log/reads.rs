@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::Log;
-use super::record::{ReadFault, ReadRecord, check_record};
+use super::record::{ReadFault, ReadRecord, StoredRecord, check_stored};
 use crate::block::{Block, BlockBuffer};
 use crate::header::{LogIdentity, RecordLocation};
 use crate::operation::{Completion, Done, Operation, OperationId};
@@ -15,7 +15,7 @@ use crate::operation::{Completion, Done, Operation, OperationId};
 pub(super) struct Reads {
     queued: VecDeque<(u64, Read)>,
     under_way: BTreeMap<u64, Read>,
-    records: VecDeque<(OperationId, Result<ReadRecord, ReadFault>)>,
+    records: VecDeque<(OperationId, Answer)>,
     blocks: VecDeque<(OperationId, Result<Vec<Block>, ReadFault>)>,
     /// Whether somebody repairs what fails. Those reads wait for that.
     is_repaired: bool,
@@ -33,6 +33,15 @@ struct Read {
     purpose: Purpose,
     /// A repair was tried for it.
     is_repeated: bool,
+}
+
+/// What a read of a record has come to.
+#[derive(Debug)]
+enum Answer {
+    /// It is unpacked only when it is taken, because many reads may end at once (E13).
+    Stored(Read, StoredRecord),
+    Repaired(ReadRecord),
+    Failed(ReadFault),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -85,7 +94,18 @@ impl Log {
 
     /// The next answer to [`Log::read`].
     pub fn poll_read(&mut self) -> Option<(OperationId, Result<ReadRecord, ReadFault>)> {
-        self.reads.records.pop_front()
+        loop {
+            let (id, answer) = self.reads.records.pop_front()?;
+            let record = match answer {
+                Answer::Stored(read, stored) => match stored.unpack() {
+                    Err(_) if self.reads.park(id.number, read) => continue,
+                    record => record.map_err(|fault| ReadFault::Record { location: read.location, fault }),
+                },
+                Answer::Repaired(record) => Ok(record),
+                Answer::Failed(fault) => Err(fault),
+            };
+            return Some((id, record));
+        }
     }
 
     /// The next answer to [`Log::read_blocks`].
@@ -113,13 +133,15 @@ impl Log {
                 let identity = LogIdentity { log: location.log, ..self.identity };
                 let offset: u64 = identity.start_of(location.segment) + location.offset;
                 let check = |blocks| {
-                    check_record(&identity, offset, blocks)
+                    check_stored(&identity, offset, blocks, |_, _| None)
                         .map_err(|fault| ReadFault::Record { location, fault })
                 };
-                let record = blocks.and_then(check);
-                if record.is_ok() || !self.reads.park(completion.id.number, read) {
-                    self.reads.records.push_back((completion.id, record));
-                }
+                let answer = match blocks.and_then(check) {
+                    Ok(stored) => Answer::Stored(read, stored),
+                    Err(_) if self.reads.park(completion.id.number, read) => return None,
+                    Err(fault) => Answer::Failed(fault),
+                };
+                self.reads.records.push_back((completion.id, answer));
             }
             Purpose::Blocks if blocks.is_err() && self.reads.park(completion.id.number, read) => {}
             Purpose::Blocks => self.reads.blocks.push_back((completion.id, blocks)),
@@ -174,7 +196,8 @@ impl Log {
         for (number, read) in parked.extract_if(.., |(_, read)| read.location == location) {
             match (copy, read.purpose) {
                 (Some(copy), Purpose::Record) => {
-                    records.push_back((OperationId { log: self.identity.log, number }, Ok(copy.clone())))
+                    let id = OperationId { log: self.identity.log, number };
+                    records.push_back((id, Answer::Repaired(copy.clone())));
                 }
                 _ => queued.push_back((number, read)),
             }
@@ -224,5 +247,65 @@ impl Log {
             buffers: [Arc::new(record)].into(),
             flush: true,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::{ClusterId, Incarnation, LogId, ReplicaId, ShardId, Slot, StreamTime};
+
+    use super::*;
+    use crate::header::RecordFault;
+    use crate::limits::SEGMENT_BYTES_MIN;
+    use crate::memory::MemoryDevice;
+    use crate::salvage::copy;
+    use crate::{Device, Entry, LogConfig, LogStart};
+
+    fn settle(log: &mut Log, device: &mut MemoryDevice) {
+        loop {
+            core::iter::from_fn(|| log.poll_operation()).for_each(|operation| device.submit(operation));
+            if device.in_flight() == 0 {
+                return;
+            }
+            device.poll().into_iter().for_each(|completion| log.handle_completion(completion).unwrap());
+        }
+    }
+
+    #[test]
+    fn e13_a_record_is_unpacked_when_it_is_taken_and_waits_for_a_repair_if_that_fails() {
+        let identity = LogIdentity {
+            cluster: ClusterId(1),
+            record_key: 0,
+            replica: ReplicaId(0),
+            log: LogId(1),
+            segment_bytes: SEGMENT_BYTES_MIN,
+        };
+        let mut device = MemoryDevice::new(1);
+        let mut log = Log::new(identity, LogConfig::default(), LogStart::fresh(Incarnation(1)));
+        log.await_repairs();
+        settle(&mut log, &mut device);
+        let entry = Entry::Outcomes { shard: ShardId(0), first: Slot(1), last: Slot(1), time: StreamTime(1) };
+        log.append_as(entry, copy(&[0xff; 16]), true).unwrap();
+        log.append_packed(entry, &[7; 40_000]).unwrap();
+        log.request_flush();
+        settle(&mut log, &mut device);
+        let [bad, good] = [(); 2].map(|()| log.poll_durable().unwrap().location);
+        let [of_bad, of_good] = [bad, good].map(|location| {
+            let id = log.read(location);
+            settle(&mut log, &mut device);
+            id
+        });
+        assert_eq!(log.poll_suspect(), None, "nothing is unpacked yet");
+
+        let (id, record) = log.poll_read().unwrap();
+        let record = record.unwrap();
+        assert!(id == of_good && record.header.packed && record.buffer.payload() == [7; 40_000]);
+        assert_eq!(log.poll_suspect(), Some(bad));
+
+        log.resume(bad, None);
+        settle(&mut log, &mut device);
+        let (id, record) = log.poll_read().unwrap();
+        assert_eq!(id, of_bad);
+        assert_eq!(record.unwrap_err(), ReadFault::Record { location: bad, fault: RecordFault::Packing });
     }
 }

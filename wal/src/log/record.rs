@@ -144,6 +144,34 @@ pub(crate) fn check_record_or(
     blocks: Vec<Block>,
     correct: impl FnOnce(RecordHeader, &[u8]) -> Option<BlockBuffer>,
 ) -> Result<ReadRecord, RecordFault> {
+    check_stored(identity, offset, blocks, correct)?.unpack()
+}
+
+/// A record that was checked, with its payload as the disk has it.
+#[derive(Debug)]
+pub(super) struct StoredRecord {
+    header: RecordHeader,
+    buffer: BlockBuffer,
+}
+
+impl StoredRecord {
+    pub(super) fn unpack(self) -> Result<ReadRecord, RecordFault> {
+        let StoredRecord { header, buffer } = self;
+        let buffer = if header.packed && !header.encloses() {
+            unpack(buffer.payload()).ok_or(RecordFault::Packing)?
+        } else {
+            buffer
+        };
+        Ok(ReadRecord { header, buffer })
+    }
+}
+
+pub(super) fn check_stored(
+    identity: &LogIdentity,
+    offset: u64,
+    blocks: Vec<Block>,
+    correct: impl FnOnce(RecordHeader, &[u8]) -> Option<BlockBuffer>,
+) -> Result<StoredRecord, RecordFault> {
     use zerocopy::IntoBytes;
     let bytes = blocks.as_slice().as_bytes();
     let header = RecordHeader::decode(identity, offset, bytes)?;
@@ -153,10 +181,5 @@ pub(crate) fn check_record_or(
         Ok(()) => BlockBuffer::from_blocks(blocks, header.payload_bytes as usize),
         Err(fault) => correct(header, record).ok_or(fault)?,
     };
-    let buffer = if header.packed && !header.encloses() {
-        unpack(buffer.payload()).ok_or(RecordFault::Packing)?
-    } else {
-        buffer
-    };
-    Ok(ReadRecord { header, buffer })
+    Ok(StoredRecord { header, buffer })
 }
