@@ -30,7 +30,10 @@ fn threads_descriptors_and_memory_stay_level_while_a_ring_restarts_beside_anothe
     peers.iter_mut().for_each(Engine::wait_until_serving);
     let ring = &cluster.sites[2];
     fs::write(stop_file(ring), "").expect("the stop file");
-    let mut engine = Engine::spawn(serve(&[ring, &steady]));
+    let mut command = serve(&[ring, &steady]);
+    // Otherwise freed memory stays resident for longer than this test runs, and looks like a leak.
+    command.env("MIMALLOC_PURGE_DELAY", "0");
+    let mut engine = Engine::spawn(command);
     serves(&mut engine, &steady, 1);
     // A new thread has the name of the ring's own until it first runs.
     let has_names = |held: &Held| held.threads.iter().filter(|name| *name == "ring").count() == 1;
@@ -66,7 +69,7 @@ fn threads_descriptors_and_memory_stay_level_while_a_ring_restarts_beside_anothe
     let is_level = wait_until(DEADLINE, || (kinds(&Held::by(&engine)) == kinds(&without_it)).then_some(()));
     assert!(is_level.is_some(), "before: {:?}\nafter: {:?}", kinds(&without_it), kinds(&Held::by(&engine)));
     drop(callers);
-    // The first starts fill the allocator's heaps. It gives memory back now and then, so the lowest values count.
+    // The first starts fill the allocator's heaps, and buffers come and go. So the lowest values count.
     let lowest = |from: usize| resident[from..=from + restarts / 4].iter().min().expect("a start");
     println!("resident KiB after each start: {resident:?}");
     assert!(*lowest(restarts - restarts / 4) < lowest(restarts / 4) + GROWTH_KIB_MAX, "{resident:?}");
