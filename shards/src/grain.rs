@@ -5,7 +5,7 @@
 pub struct Grain {
     /// Rows of a page at most.
     pub page_rows: u32,
-    /// Pages of a record: 16 at most, which the smallest segment takes.
+    /// Pages of a record: [`Grain::record_pages_max`] at most.
     pub record_pages: u32,
     /// Pages that one step of a merge reads, about.
     pub range_pages: u32,
@@ -23,6 +23,9 @@ pub struct Grain {
     pub whole_entities: u32,
     /// Bytes of a batch of history at most.
     pub history_bytes: u64,
+    /// So many rows of history get an atlas, and so do a quarter as many cold keys (G45). A start leaves a run of
+    /// changes bare that has a quarter as many rows (G46).
+    pub atlas_entries: u64,
     /// The bits of a hash that count. All starts of one replica must have the same.
     pub hash_mask: u64,
 }
@@ -31,7 +34,7 @@ impl Grain {
     /// What the engine has.
     pub const USUAL: Grain = Grain {
         page_rows: u32::MAX,
-        record_pages: 16,
+        record_pages: Grain::SMALL_RECORD_PAGES,
         range_pages: 64,
         fan_in: 8,
         full_merge_bytes: 128 << 20,
@@ -40,8 +43,18 @@ impl Grain {
         checkpoint_work: 4 << 20,
         whole_entities: 512 << 10,
         history_bytes: 512 << 20,
+        atlas_entries: 96 << 20,
         hash_mask: u64::MAX,
     };
+
+    /// So many pages fit the smallest segment. No record has more before version 9.
+    pub(crate) const SMALL_RECORD_PAGES: u32 = 16;
+
+    /// Pages of a record in a log with such segments. A start lists all records, so they had better be large (G20).
+    #[must_use]
+    pub const fn record_pages_max(segment_bytes: u64) -> u32 {
+        if segment_bytes >= 16 << 20 { 64 } else { Grain::SMALL_RECORD_PAGES }
+    }
 
     /// Rows that one message gives another shard to sort, about (G37). Small pages make for many messages.
     pub(crate) fn unsorted_rows(&self) -> usize {

@@ -26,9 +26,10 @@
 //! | 120..128 | last | accept: ballot. outcomes: last slot. entities: its number. keys: the next key. part: records |
 //!
 //! Kind 9 is a run, with its id as `first` and the record's number as `last`. Kind 10 is a table, with `first` and
-//! `last` as keys have them. Kind 11 is a segment's contents, with that segment as `first`.
+//! `last` as keys have them. Kind 11 is a segment's contents, with that segment as `first`. Kind 12 is a memo, with
+//! its slot as `first`.
 //!
-//! From version 8 of the engine on, kinds 4 and 6 to 11 have the xxh3 of their stored payload in bytes 72..80 (E8).
+//! From version 8 of the engine on, kinds 4 and 6 to 12 have the xxh3 of their stored payload in bytes 72..80 (E8).
 
 use core::fmt;
 
@@ -129,6 +130,13 @@ pub enum Entry {
         /// That segment.
         segment: SegmentId,
     },
+    /// From version 9: the payload tells what a shard has looked for in vain (G47). A start can do without it.
+    Memo {
+        /// The shard.
+        shard: ShardId,
+        /// It has looked for nothing of a later slot.
+        slot: Slot,
+    },
 }
 
 /// The kind alone.
@@ -156,6 +164,8 @@ pub enum RecordKind {
     Table,
     /// The contents of a segment.
     Contents,
+    /// A memo for a replay.
+    Memo,
 }
 
 /// Accepted-through: every slot up to `slot` is accepted here, the last under `ballot`. Compared in that order.
@@ -243,6 +253,7 @@ impl Entry {
             Entry::Run { .. } => RecordKind::Run,
             Entry::Table { .. } => RecordKind::Table,
             Entry::Contents { .. } => RecordKind::Contents,
+            Entry::Memo { .. } => RecordKind::Memo,
         }
     }
 
@@ -270,6 +281,7 @@ impl fmt::Display for RecordKind {
             RecordKind::Run => "run of entities",
             RecordKind::Table => "table of cold keys",
             RecordKind::Contents => "segment's contents",
+            RecordKind::Memo => "memo for a replay",
         })
     }
 }
@@ -434,6 +446,7 @@ impl RecordHeader {
                 (word_hash(u64::from(pieces) << 32 | u64::from(piece)), shard, first, next)
             }
             Entry::Contents { segment } => (Hash::ZERO, ShardId(0), segment.0, 0),
+            Entry::Memo { shard, slot } => (Hash::ZERO, shard, slot.0, 0),
             Entry::Idle | Entry::Start => (Hash::ZERO, ShardId(0), 0, 0),
         };
         if self.digest != 0 {
@@ -486,6 +499,7 @@ impl RawHeader {
                 Entry::Table { shard, first: first.0, next: self.last.get(), piece, pieces }
             }
             11 => Entry::Contents { segment: SegmentId(first.0) },
+            12 => Entry::Memo { shard, slot: first },
             _ => return None,
         })
     }
@@ -648,6 +662,7 @@ fn kind_code(kind: RecordKind) -> u8 {
         RecordKind::Run => 9,
         RecordKind::Table => 10,
         RecordKind::Contents => 11,
+        RecordKind::Memo => 12,
     }
 }
 

@@ -6,7 +6,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_consensus::Offer;
-use assize_shards::{Exchange, Name, ReadEntity, StripeBytes};
+use assize_shards::disk::Damage;
+use assize_shards::{Exchange, LateIndex, Name, ReadEntity, StripeBytes};
 use assize_wal::{LogCut, Mark, Quarantine};
 use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::{ChosenList, Ordered};
@@ -193,6 +194,13 @@ pub enum CoreMessage {
         home: ShardId,
         /// The entities.
         names: Vec<Name>,
+    },
+    /// From a thread of the start: the index that a shard has begun without, or why it cannot be read (G46).
+    LateIndex {
+        /// The shard, owned by the receiver.
+        shard: ShardId,
+        /// Nobody else has it.
+        index: Result<Arc<LateIndex>, Damage>,
     },
     /// A client's read, to the home of some of its entities.
     Read(ReadPart),

@@ -131,6 +131,7 @@ impl Core {
         for shard in &mut shards {
             shard.handle_failure_domain(own.0, own.1);
             shard.store.number_runs_above(run_id_floor(storage.log.incarnation()));
+            shard.store.prepare_starts();
             shard.handle_members(if canary::armed(Canary::OldVotersCompare) { first } else { members });
         }
         let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);

@@ -12,12 +12,12 @@ use assize_domain::DomainRegistry;
 use assize_gate::crew::{self, Worker};
 use assize_metrics::Board;
 use assize_node::FederationConfig;
-use assize_node::boot::{ReadError, docket_start, restore_shard_by};
+use assize_node::boot::{LateLoad, ReadError, Started, docket_start, start_shard};
 use assize_node::{
     ControlStart, CoordinatorStart, Core, CoreConfig, CoreMessage, CoreStart, Greeting, Layout, LeaseUse,
     LogicStart, Program, UsherLimits,
 };
-use assize_shards::{Rehearsal, Shard};
+use assize_shards::{Grain, Rehearsal, Shard};
 use assize_wal::journal::Journaled;
 use assize_wal::recovery::Recovered;
 use assize_wal::{LogConfig, LogIdentity, Superblock};
@@ -25,6 +25,7 @@ use assize_wire::{CoreId, LogId, ShardId, Slot};
 use crossbeam_channel::{Receiver, Sender};
 
 use super::guard::CatchUnwind;
+use super::late::LateLoader;
 use super::loaders::Threads;
 use super::logic::Logic;
 use super::pinning::{on_near_cpus, pin};
@@ -114,9 +115,13 @@ impl CoreThread {
             let held: Vec<_> = held.map(|domain| domain.id()).collect();
             let prefaults = plan.config.memory.prefault;
             let panic_guard = CatchUnwind { doing, board: Arc::clone(&board) };
-            let build = || with_prefaults(prefaults, || plan.build(panic_guard));
-            let mut core = match on_near_cpus(pinned, build) {
-                Ok(core) => core,
+            let directory = plan.directory.clone();
+            let build = || {
+                let (core, late) = with_prefaults(prefaults, || plan.build(panic_guard))?;
+                Ok((core, LateLoader::start(late, directory, peers[usize::from(id.0)].clone())))
+            };
+            let (mut core, _late_loader) = match on_near_cpus(pinned, build) {
+                Ok(built) => built,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };
             core.scrub_every(scrub_every_ns);
@@ -200,29 +205,36 @@ impl CorePlan {
         doing
     }
 
-    fn build(self, guard: CatchUnwind) -> Result<Core, ReadError> {
+    fn build(self, guard: CatchUnwind) -> Result<(Core, Vec<LateLoad>), ReadError> {
         let CorePlan { id, owned, config, agreed, layout, domains, greeting, federation, rehearsal, .. } =
             self;
         let Logic { in_force: logic, wanted } = self.logic;
         let recovered = self.recovered;
-        let mut loaders = Threads(self.directory);
+        let mut loaders = Threads::all(self.directory);
         let identity = log_identity(&self.superblock);
         let quarantine = self.superblock.quarantine;
         let routing = agreed.routing();
         let guard: Arc<dyn assize_shards::PanicGuard> = Arc::new(guard);
         let (detail, times) = (config.detail(), config.federation.election_times());
-        let budget =
+        let mut budget =
             config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());
-        let mut shards = owned
-            .iter()
-            .map(|shard| {
-                let config = agreed.shard_config(*shard, config.replica_id(), logic, budget);
-                let (domains, guard) = (Arc::clone(&domains), Arc::clone(&guard));
-                let checkpoint = recovered.checkpoint.as_ref();
-                restore_shard_by(&mut loaders, identity, checkpoint, config, domains, guard)
-                    .map(|shard| shard.with_declared_faults(&recovered.declared).with_detail(detail))
-            })
-            .collect::<Result<Vec<Shard>, ReadError>>()?;
+        budget.grain.record_pages = Grain::record_pages_max(identity.segment_bytes);
+        let mut shards: Vec<Shard> = Vec::new();
+        let mut late_loads = Vec::new();
+        for shard in &owned {
+            let config = agreed.shard_config(*shard, config.replica_id(), logic, budget);
+            let checkpoint = recovered.checkpoint.as_ref();
+            let Started { shard, late } = start_shard(
+                &mut loaders,
+                identity,
+                checkpoint,
+                config,
+                Arc::clone(&domains),
+                Arc::clone(&guard),
+            )?;
+            shards.push(shard.with_declared_faults(&recovered.declared).with_detail(detail));
+            late_loads.extend(late);
+        }
         shards.iter_mut().for_each(|shard| shard.set_shipping(config.cores.ship));
         if routing.shards > 1 && domains.have_partitions() {
             shards.iter_mut().for_each(|shard| shard.store.join_pool(Arc::clone(&self.memory)));
@@ -269,7 +281,7 @@ impl CorePlan {
             event_entities_max: agreed.event_entities_max as usize,
             ..config.usher_limits()
         };
-        Ok(Core::new(CoreConfig {
+        let core = Core::new(CoreConfig {
             id,
             layout,
             routing,
@@ -287,7 +299,8 @@ impl CorePlan {
             quarantine,
             rehearsal,
             logic,
-        }))
+        });
+        Ok((core, late_loads))
     }
 }
 

@@ -22,6 +22,7 @@ mod error;
 mod format;
 mod guard;
 pub(crate) mod journals;
+mod late;
 mod listen;
 mod loaders;
 mod logic;

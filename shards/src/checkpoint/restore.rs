@@ -13,8 +13,8 @@ use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
-use crate::lsm::runs::{NewFilter, Run, Snapshot, Total};
-use crate::warden::{KeysAt, KeysError, StoredTable};
+use crate::lsm::runs::{AtlasKind, NewFilter, Run, Snapshot, Total};
+use crate::warden::{KeysAt, KeysError, StoredTable, TableMaker};
 use crate::{PanicGuard, Shard, ShardConfig};
 
 /// A shard that is taking up a part: give it the records of entities, its runs, where its keys lie, its tables and the
@@ -34,7 +34,7 @@ pub struct ShardRestore {
 }
 
 /// The summary of a run that a start has read.
-pub struct StoredRun(Run);
+pub struct StoredRun(pub(crate) Run);
 
 impl StoredRun {
     /// `read` gives the payload of one of its `records`.
@@ -47,6 +47,24 @@ impl StoredRun {
         read: impl FnMut(Place) -> Result<Vec<u8>, E>,
     ) -> Result<Result<StoredRun, RestoreError>, E> {
         Ok(Run::restore(listed, records, read)?.map(StoredRun).map_err(RestoreError::Damage))
+    }
+
+    /// The same without its filter and its fingerprints. An atlas comes whole.
+    ///
+    /// # Errors
+    /// As [`StoredRun::read`].
+    pub fn read_bare<E>(
+        listed: ListedRun,
+        records: Vec<Place>,
+        read: impl FnMut(Place) -> Result<Vec<u8>, E>,
+    ) -> Result<Result<StoredRun, RestoreError>, E> {
+        Ok(Run::restore_bare(listed, records, read)?.map(StoredRun).map_err(RestoreError::Damage))
+    }
+
+    /// Whether it is an atlas.
+    #[must_use]
+    pub fn is_atlas(&self) -> bool {
+        self.0.atlas_kind().is_some()
     }
 }
 
@@ -156,6 +174,25 @@ impl ShardRestore {
         self.shard.store.entities.runs.push(run);
     }
 
+    /// Whether this run may be taken up bare, beside the atlases that it has (G46).
+    #[must_use]
+    pub fn takes_bare_run(&self, run: &StoredRun) -> bool {
+        self.shard.store.entities.runs.may_stay_bare(&run.0)
+    }
+
+    /// The same of a table.
+    #[must_use]
+    pub fn takes_bare_table(&self, table: &StoredTable) -> bool {
+        self.shard.store.entities.runs.now().atlases_of(AtlasKind::Keys).any(|atlas| table.is_in(atlas))
+    }
+
+    /// Something is bare, so the shard is to get a late index. Until then it goes by these memos (G47).
+    pub fn await_late_index(&mut self, memos: &[Vec<u8>]) {
+        let Shard { warden, store, .. } = &mut self.shard;
+        warden.await_tables(store.entities.runs.now().atlases_of(AtlasKind::Keys));
+        store.entities.runs.await_late_index(memos);
+    }
+
     /// The runs that it has taken up.
     #[must_use]
     pub fn runs(&self) -> Snapshot {
@@ -179,11 +216,9 @@ impl ShardRestore {
         self.shard.warden.restores_cold(self.head.keys_next)
     }
 
-    /// Takes up such a table, if it wants tables and this one has the next key.
-    pub fn table(&mut self, table: StoredTable) {
-        if self.wants_tables() {
-            self.shard.warden.restore_table(table);
-        }
+    /// Takes up such a table, if it wants tables and this one has the next key. Returns a maker if it takes up a bare one.
+    pub fn table(&mut self, table: StoredTable) -> Option<TableMaker> {
+        self.wants_tables().then(|| self.shard.warden.restore_table(table))?
     }
 
     /// Takes up a record of the keys `first .. next`.

@@ -50,7 +50,7 @@ impl Done {
     /// Whether a checkpoint after this would let the log of runs give up segments, or a full merge begin.
     pub(super) fn frees_log(self, entities: &Entities) -> bool {
         self.full_merges > 0
-            || entities.runs.purging().0
+            || entities.runs.purging().0 && !entities.runs.is_late()
             || self.loaded + self.changed > 0 && entities.runs.wants_full_merge(entities.present())
     }
 }

@@ -92,6 +92,10 @@ pub struct StorageCounts {
     pub full_merges: u64,
     /// Whether a merge is under way.
     pub is_merging: bool,
+    /// Atlases.
+    pub atlases: u64,
+    /// Whether it runs without its late index (G46).
+    pub is_late: bool,
     /// Times that a slot had to wait for room in the ring or the cache.
     pub waits: u64,
     /// Bytes of memory for summaries and tables of cold keys.
@@ -198,6 +202,22 @@ impl Store {
         self.entities.runs.new.last_id = id;
     }
 
+    /// From now on it writes what keeps its next start short (G45, G47).
+    pub fn prepare_starts(&mut self) {
+        self.entities.runs.prepare_starts();
+    }
+
+    /// The next memo for its next start. Nothing is lost if it is not written (G47).
+    pub fn poll_memo(&mut self) -> Option<Vec<u8>> {
+        self.entities.runs.memos.poll()
+    }
+
+    /// Whether there is one.
+    #[must_use]
+    pub fn has_memo(&self) -> bool {
+        self.entities.runs.memos.has_sealed()
+    }
+
     /// Where the first record lies that it still wants of its log of runs (G16).
     #[must_use]
     pub fn first_run_place(&self) -> Option<Place> {
@@ -223,7 +243,7 @@ impl Store {
     /// Whether it may do more at leisure.
     #[must_use]
     pub fn has_leisure_work(&self) -> bool {
-        self.entities.runs.is_merging()
+        self.entities.runs.is_merging() || self.entities.runs.is_charting()
     }
 
     /// Whether its entities have turned to runs.
@@ -324,6 +344,8 @@ impl Store {
             merges: runs.merged[0],
             full_merges: runs.merged[1],
             is_merging: runs.is_merging(),
+            atlases: (runs.now().stored().count() - runs.all().len()) as u64,
+            is_late: runs.is_late(),
             summary_bytes: runs.summary_bytes(),
             ..StorageCounts::default()
         }

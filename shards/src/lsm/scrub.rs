@@ -85,8 +85,8 @@ impl Store {
                 (true, Some(Cursor::Record(to)))
             }
             Cursor::Record(_) => (true, Some(Cursor::Summary(0, 0))),
-            Cursor::Summary(at, piece) => match self.entities.runs.all().get(at) {
-                Some(run) if piece < run.pieces() => {
+            Cursor::Summary(at, piece) => match self.entities.runs.now().stored().nth(at) {
+                Some(run) if piece < run.checked_pieces() => {
                     (run.is_intact(piece), Some(Cursor::Summary(at, piece + 1)))
                 }
                 Some(_) => (true, Some(Cursor::Summary(at + 1, 0))),

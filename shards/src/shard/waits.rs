@@ -4,6 +4,7 @@
 //! carries out the reads and writes, and tells of each durable record of keys.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 
 use assize_wire::stripe::Stripe;
 use assize_wire::{EngineVersion, ShardId, Slot};
@@ -12,6 +13,7 @@ use super::Shard;
 use super::sorters::Load;
 use crate::arbiter::ChosenStripe;
 use crate::exchange::Exchange;
+use crate::late::LateIndex;
 use crate::lsm::disk::{Damage, DiskRead, Place};
 use crate::warden::{KeysAt, TablePiece};
 use crate::{Name, StorageCounts};
@@ -63,6 +65,18 @@ impl Shard {
         self.wake();
     }
 
+    /// Its late index has been read, or a summary could not be (G46).
+    pub fn handle_late_index(&mut self, index: Result<Arc<LateIndex>, Damage>) {
+        let Some(index) = self.store.disk.unless_damaged(index) else { return };
+        let index = Arc::into_inner(index).expect("only its shard gets it");
+        if self.warden.complete_tables(index.tables, &mut self.store.disk) {
+            self.store.entities.runs.complete(&index.runs, index.filter);
+            self.wake();
+        } else {
+            self.store.disk.damage.get_or_insert(index.unreadable.map_or(Damage::Summary, Damage::Disk));
+        }
+    }
+
     /// A record of its keys is durable. They may turn cold (G5).
     pub fn handle_keys_stored(&mut self, record: KeysAt) {
         self.warden.handle_stored(record);
@@ -112,6 +126,7 @@ impl Shard {
         any |= self.send_unsorted();
         any |= (may_evict && self.store.entities.evict(|at, name, hash| self.timers.release(at, name, hash)))
             | self.store.make_room(at_leisure);
+        any |= self.store.entities.runs.chart(at_leisure, self.warden.tables(), &mut self.store.disk);
         any |= self.begin_loads();
         // A loan that came back may have removed an entity. That makes room without any chore.
         any |= self.waits == Some(Wait::Room) && !self.store.must_wait(self.timers.has_seen_all());

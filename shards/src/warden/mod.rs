@@ -20,6 +20,7 @@
 //! * `next - live <= capacity`: a live entry is never evicted;
 //! * a key has at most one index slot, and it points to the key's newest entry.
 
+mod bare;
 mod checks;
 mod cold;
 mod entry;
@@ -46,7 +47,7 @@ use assize_wire::{EventKey, ShardId, Slot, StreamTime};
 
 use checks::{Check, KeySum};
 use cold::Cold;
-pub use cold::{StoredTable, TablePiece};
+pub use cold::{StoredTable, TableMaker, TablePiece};
 pub(crate) use entry::Entry;
 pub use entry::First;
 use entry::{ENTRY_WORDS, RESPONSE_WORD, TIME_WORD};

@@ -35,6 +35,7 @@ pub fn draw(random: &mut Random, stripe_events: u32, hash_mask: u64) -> Budget {
             checkpoint_work: among(&[500, u32::MAX, u32::MAX]),
             whole_entities: among(&[4, u32::MAX, u32::MAX]),
             history_bytes: among(&[1, 200, 3000, u32::MAX]).into(),
+            atlas_entries: among(&[1, 4, 12, 40, u32::MAX]).into(),
             hash_mask,
         },
     }
@@ -48,9 +49,19 @@ impl Replica {
             let mut random = Random(self.budget_seed ^ self.starts << 40);
             // A transaction has a stripe to itself if it is longer than a stripe.
             let longest: u32 = if self.shape.changes_members { TRANSACTION_RECORDS_MAX } else { 0 };
-            self.shape.budget = draw(&mut random, self.shape.stripe_events + longest, hash_mask);
+            let stripe_events = self.shape.stripe_events + longest;
+            self.shape.budget = draw(&mut random, stripe_events, hash_mask);
+            if self.shape.starts_late {
+                self.shape.budget = crate::cluster::late::narrowed(self.shape.budget, stripe_events);
+            }
             crate::seeds::trace!("replica {} starts with {:?}", self.shape.replica, self.shape.budget);
         }
+    }
+
+    /// For how many runs of its cores a start lacks its late indexes: from none to far beyond its replay.
+    pub(crate) fn draw_lateness(&self) -> u64 {
+        let mut random = Random(self.budget_seed ^ self.starts << 48);
+        [0, 10, 100, 1000, 3000][random.below(5) as usize]
     }
 
     /// Perhaps spoils what a shard has read. The disk keeps the right bytes, so a start finds them (G3).
@@ -130,6 +141,10 @@ pub struct Stored {
     pub merges_cut: u64,
     /// Times that a shard gave up, because a read was damaged.
     pub damaged: u64,
+    /// Runs that starts have left bare.
+    pub bare_runs: u64,
+    /// The same of tables of cold keys.
+    pub bare_tables: u64,
 }
 
 impl Stored {
@@ -147,6 +162,8 @@ impl Stored {
             waits: self.waits + other.waits,
             merges_cut: self.merges_cut + other.merges_cut,
             damaged: self.damaged + other.damaged,
+            bare_runs: self.bare_runs + other.bare_runs,
+            bare_tables: self.bare_tables + other.bare_tables,
         }
     }
 }
@@ -164,6 +181,8 @@ impl fmt::Display for Stored {
             waits,
             merges_cut,
             damaged,
+            bare_runs,
+            bare_tables,
         } = self;
         write!(f, "{key_reads} reads of keys, {page_reads} of entities, {waits} waits for room, ")?;
         write!(
@@ -171,6 +190,7 @@ impl fmt::Display for Stored {
             "{history_rows} rows of history, {sorted_elsewhere} of them sorted by other shards, \
              {spills} spills, {merges} merges, {full_merges} of them full, "
         )?;
-        write!(f, "{merges_cut} cut by the power, {damaged} damaged reads found")
+        write!(f, "{merges_cut} cut by the power, {damaged} damaged reads found, ")?;
+        write!(f, "{bare_runs} bare runs, {bare_tables} bare tables")
     }
 }

@@ -474,6 +474,7 @@ impl Replica {
     /// Lets a core do all it can, or stops it where the engine takes in what has come. Carries out what it asks for.
     pub(crate) fn run_core(&mut self, core: usize) {
         self.touch(core);
+        self.load_late();
         let mut rounds = Budget::new("a core has nothing more to do", 1_000_000);
         self.give_readers_turns(core);
         let mut stretch = Stretch::begin(&self.cores[core]);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use assize_consensus::DocketConfig;
 use assize_domain::DomainRegistry;
-use assize_node::boot::{docket_start, restore_shard};
+use assize_node::boot::{InTurn, LateLoad, Started, docket_start, start_shard};
 use assize_node::{
     ControlStart, CoordinatorStart, Core, CoreConfig, CoreStart, ElectionTimes, Greeting, Layout, LeaseUse,
     LogicStart, Program, UsherLimits,
@@ -100,6 +100,8 @@ pub struct Shape {
     pub budget: Budget,
     /// Whether each start draws that anew (G1).
     pub draws_budget: bool,
+    /// Whether those budgets are all so small that starts leave much bare (G46).
+    pub starts_late: bool,
     /// What the disk makes of its promises.
     pub honesty: Honesty,
     /// What it shares with others when it fails; nothing unless this says so (C1).
@@ -175,6 +177,7 @@ impl Shape {
             entity_capacity: 1000,
             budget: crate::memory::WHOLE,
             draws_budget: false,
+            starts_late: false,
             honesty: Honesty::Honest,
             failure_domain: None,
             rehearsal: None,
@@ -325,13 +328,14 @@ pub(crate) fn program_of(
     (Arc::new(domains), first, logic)
 }
 
-/// A core as a start builds it.
+/// A core as a start builds it. What its shards have left bare joins `late_loads`.
 pub fn build_core(
     shape: &Shape,
     core: usize,
     recovered: &Recovered,
     superblock: &Superblock,
     device: &mut MemoryDevice,
+    late_loads: &mut Vec<LateLoad>,
 ) -> Core {
     let (domains, first, logic) = program_of(shape, recovered);
     let layout = Arc::new(shape.layout());
@@ -352,8 +356,12 @@ pub fn build_core(
             budget: shape.budget,
         };
         let (domains, guard) = (Arc::clone(&domains), Arc::new(Guard));
-        restore_shard(device, shape.identity(LogId(0)), recovered.checkpoint.as_ref(), config, domains, guard)
-            .unwrap()
+        let checkpoint = recovered.checkpoint.as_ref();
+        let Started { shard, late } =
+            start_shard(&mut InTurn(device), shape.identity(LogId(0)), checkpoint, config, domains, guard)
+                .unwrap();
+        late_loads.extend(late);
+        shard
     };
     let docket = DocketConfig {
         replica: shape.replica,

@@ -38,6 +38,8 @@ pub struct RecoveredPart {
     pub runs: Vec<(ListedRun, Vec<RecordLocation>)>,
     /// Tables of cold keys of which every piece is here, by their first key.
     pub tables: Vec<RecoveredTable>,
+    /// The memos that may be about later slots (G47).
+    pub memos: Vec<RecordLocation>,
 }
 
 /// A table of cold keys.
@@ -99,7 +101,7 @@ pub(super) fn find(
         let entities = entities_of(scans, &head, record, losses);
         let keys = keys_of(keys, &head, losses);
         let (runs, tables) = (runs_of(scans, record, losses), tables_of(scans, &head));
-        parts.push(RecoveredPart { head, entities, keys, runs, tables });
+        parts.push(RecoveredPart { head, entities, keys, runs, tables, memos: memos_of(scans, &head) });
     }
     (losses.len() == known).then_some(RecoveredCheckpoint { at, parts })
 }
@@ -194,6 +196,14 @@ fn tables_of(scans: &[LogScan], head: &PartHead) -> Vec<RecoveredTable> {
     }
     let whole = found.into_iter().filter(|((.., pieces), have)| have.len() == *pieces as usize);
     whole.map(|((first, next, ..), pieces)| RecoveredTable { first, next, pieces }).collect()
+}
+
+fn memos_of(scans: &[LogScan], head: &PartHead) -> Vec<RecordLocation> {
+    let is_later = |record: &&ScannedRecord| match record.header.entry {
+        Entry::Memo { shard, slot } => shard == head.shard && slot > head.slot,
+        _ => false,
+    };
+    scans.iter().flat_map(|scan| &scan.records).filter(is_later).map(|record| record.location).collect()
 }
 
 /// The records that cover the live keys.

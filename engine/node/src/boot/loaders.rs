@@ -24,7 +24,7 @@ pub trait Loaders {
 }
 
 /// Runs one load after the other.
-pub(super) struct InTurn<'a>(pub(super) &'a mut dyn SegmentReader);
+pub struct InTurn<'a>(pub &'a mut dyn SegmentReader);
 
 impl Loaders for InTurn<'_> {
     fn reader(&mut self) -> &mut dyn SegmentReader {

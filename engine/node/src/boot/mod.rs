@@ -2,17 +2,20 @@
 //! replicas as the engine does.
 //!
 //! Order of a start: recovery; [`begin_incarnation`] into the superblock; for each core a [`CoreStart`] and its shards
-//! by [`restore_shard`]; then the slots above the checkpoint, read by a [`SlotReader`], as
-//! [`crate::ToControl::Replay`].
+//! by [`start_shard`]; then the slots above the checkpoint, read by a [`SlotReader`], as
+//! [`crate::ToControl::Replay`]. Each [`LateLoad`] runs beside that.
 
 mod ahead;
+mod indexes;
+mod late;
 mod loaders;
 mod reader;
 mod restore;
 
-pub use loaders::{Load, Loaders};
+pub use late::LateLoad;
+pub use loaders::{InTurn, Load, Loaders};
 pub use reader::{ReadError, SlotReader};
-pub use restore::{restore_shard, restore_shard_by};
+pub use restore::{Started, restore_shard, start_shard};
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;

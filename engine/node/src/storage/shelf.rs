@@ -4,7 +4,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use assize_shards::disk::{DiskRead, Place, RunRecord, Ticket};
-use assize_shards::{PartRuns, Shard};
+use assize_shards::{Grain, PartRuns, Shard};
 use assize_wal::{
     BLOCK_BYTES, BlockBuffer, Durable, Entry, Log, LogIdentity, LogSpace, OperationId, RecordLocation,
     SegmentId,
@@ -170,8 +170,9 @@ impl Shelf {
     /// Whether the log surely takes so many bytes of rows, and one record more. It prepares what it lacks.
     pub(crate) fn space_for(&mut self, row_bytes: u64) -> LogSpace {
         // Pages are not full, and a summary follows them.
-        let bytes: u64 = row_bytes + row_bytes / 8 + RECORD_BYTES as u64;
-        self.log.demand_in_all(bytes.div_ceil(RECORD_BYTES as u64), bytes, RECORD_BYTES)
+        let record_bytes = Grain::record_pages_max(self.log.identity().segment_bytes) as usize * BLOCK_BYTES;
+        let bytes: u64 = row_bytes + row_bytes / 8 + record_bytes as u64;
+        self.log.demand_in_all(bytes.div_ceil(record_bytes as u64), bytes, record_bytes)
     }
 
     /// The first segment with a record that the shard wants, or has not heard of yet.
@@ -205,10 +206,10 @@ impl Shelf {
     }
 }
 
-/// The largest record of a run.
-const RECORD_BYTES: usize = 16 * BLOCK_BYTES;
-
-const _: () = assert!(RECORD_BYTES as u64 <= assize_wal::limits::SEGMENT_BYTES_MIN, "it fits every segment");
+const _: () = assert!(
+    (Grain::record_pages_max(0) as usize * BLOCK_BYTES) as u64 <= assize_wal::limits::SEGMENT_BYTES_MIN,
+    "a record of a run fits every segment"
+);
 const _: () = assert!(
     assize_shards::disk::BLOCK_BYTES == BLOCK_BYTES
         && assize_shards::disk::HEADER_BYTES == assize_wal::limits::RECORD_HEADER_BYTES,

@@ -171,7 +171,7 @@ impl Entities {
     /// The record of an entity that had none, if the runs may know it. It is loading then.
     #[inline(always)]
     pub(crate) fn reach_if_stored(&mut self, name: &Name, hash: u64) -> Option<u32> {
-        self.runs.may_have(name, hash).then_some(())?;
+        self.runs.may_have_or_record(name, hash).then_some(())?;
         let at: u32 = self.find_or_add(name);
         self.record_mut(at)[FLAGS] |= USED;
         Some(at)
@@ -259,6 +259,8 @@ impl Entities {
                 self.install(at, state);
                 if !state.is_present() {
                     self.cache.rowless.set(at);
+                    let name = *self.name(at);
+                    self.runs.memos.add_absent(&name);
                 }
             }
         }

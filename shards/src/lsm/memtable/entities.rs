@@ -287,7 +287,8 @@ impl Entities {
         let at: u32 = self.add_absent(name, hash);
         if self.cache.is_on {
             self.runs.prefetch(name, hash);
-            self.begin_clean(at, self.runs.may_have(name, hash));
+            let loads = self.runs.may_have_or_record(name, hash);
+            self.begin_clean(at, loads);
         }
         at
     }

@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! * no entity has two rows in the batches and the runs of history together;
-//! * the filter has the fingerprint of each of those rows;
+//! * the filter has the fingerprint of each of those rows, unless its run is bare;
 //! * a row is in the sum of entities from when the writer has got it;
 //! * one shard at a time sorts for it, so the sections come back in order.
 
@@ -125,8 +125,26 @@ impl History {
         }
         self.appended += 1;
         self.tags.add(name);
+        self.add_print(print, runs);
+    }
+
+    #[inline(always)]
+    fn add_print(&mut self, print: Print, runs: &Snapshot) {
         if !self.filter.add(print) {
             self.refill_filter(part_of(print), runs);
+        }
+    }
+
+    /// The late index has brought a filter for the runs `of_start`. No run is bare `now`.
+    pub(super) fn replace_filter(&mut self, new: NewFilter, of_start: &Snapshot, now: &Snapshot) {
+        assert_eq!(new.runs, of_start.history, "G25: the filter of a late index lacks rows");
+        self.filter = new.filter;
+        let is_newer = |run: &&Arc<Run>| of_start.of_history().iter().all(|old| old.id != run.id);
+        let newer = now.with(now.of_history().iter().filter(is_newer).cloned().collect());
+        for section in 0..SECTIONS {
+            for bits in bits_of(section, &self.batches, &newer).collect::<Vec<u32>>() {
+                self.add_print(Print { section, bits }, now);
+            }
         }
     }
 
@@ -162,7 +180,7 @@ impl History {
         self.filter.prefetch(Print::of(hash));
     }
 
-    /// False if the entity has no row in the batches and none in these runs of history.
+    /// False if the entity has no row in the batches, and none in those runs of history that are not bare.
     #[inline(always)]
     pub(super) fn may_have(&self, name: &Name, hash: u64, runs: &Snapshot) -> bool {
         self.passes_filter(name, hash) && self.has_print(name, hash, runs)

@@ -18,15 +18,20 @@
 //! | `search.rs` | the newest row of one entity |
 //! | `range.rs` | the entities of a range of hashes |
 //! | `compaction.rs` | several runs become one |
+//! | `atlas.rs`, `charting.rs` | what finds a row or a key while memory lacks its index, and how that is written |
+//! | `memos.rs` | what spares a replay those reads |
 //!
 //! Runs are local: replicas compare and send entities, never runs.
 
+mod atlas;
 mod batch;
+mod charting;
 mod compaction;
 mod filter;
 mod history;
 mod history_batch;
 mod history_filter;
+mod memos;
 mod ordered;
 mod page_tags;
 mod part_runs;
@@ -47,14 +52,17 @@ use assize_wire::ShardId;
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SumDigest;
 
+pub(crate) use atlas::Atlas;
+pub(crate) use charting::KeyTables;
 pub use history::NewFilter;
+pub(crate) use memos::StripeKeys;
 pub(crate) use ordered::{Hashed, hashed_rows, rising_end};
 pub use part_runs::{NotInOrder, PartRuns};
 pub use probe::{ProbedRun, probe_run};
 pub(crate) use range::{Amount, Reading, Total, Walk};
 pub use range::{RangeRead, Snapshot};
 pub(crate) use row::{Order, Row, Tags, sum_of};
-pub(crate) use run::Run;
+pub(crate) use run::{AtlasKind, Member, Run};
 pub(crate) use search::{Search, Sought};
 pub use sorting::{Sorted, Unsorted};
 
@@ -63,8 +71,10 @@ use crate::grain::Grain;
 use crate::lsm::disk::{Disk, Place};
 use crate::state::State;
 use batch::Batch;
+use charting::{Charted, Charting, Survey};
 use compaction::Merge;
 use history::{History, Writing};
+use memos::{Absences, Memos, Topics};
 use ordered::OrderedRuns;
 use writer::{Finishing, NewRuns, Writer};
 
@@ -73,7 +83,7 @@ use writer::{Finishing, NewRuns, Writer};
 pub(crate) struct Runs {
     now: Snapshot,
     /// Lists that a merge has replaced. Whoever still reads one keeps its segments (G16).
-    earlier: Vec<Weak<[Arc<Run>]>>,
+    earlier: Vec<Earlier>,
     grain: Grain,
     pub(crate) new: NewRuns,
     /// Rows at which a batch is full.
@@ -91,6 +101,20 @@ pub(crate) struct Runs {
     pub(crate) merged: [u64; 2],
     /// A purge wants a full merge to begin at the next checkpoint.
     is_purged: bool,
+    /// Whether it writes atlases and memos from version 9 on. A command's scratch shard has no later start.
+    prepares_starts: bool,
+    charting: Charting,
+    pub(crate) memos: Memos,
+    /// The last atlases of rows that have gone, while their rows have stayed. The active checkpoint may list them.
+    former_atlases: VecDeque<u64>,
+    /// What the memos of earlier starts say, until the late index comes (G46).
+    absences: Option<Absences>,
+}
+
+#[derive(Debug)]
+struct Earlier {
+    list: Weak<[Arc<Run>]>,
+    first_place: Option<Place>,
 }
 
 impl Runs {
@@ -100,6 +124,8 @@ impl Runs {
                 runs: Arc::new([]),
                 history: 0,
                 changed_tags: Tags::default(),
+                bare_tags: Tags::default(),
+                atlases: Arc::new([]),
                 order,
                 range_pages: grain.range_pages,
             },
@@ -116,6 +142,11 @@ impl Runs {
             merges: Vec::new(),
             merged: [0; 2],
             is_purged: false,
+            prepares_starts: false,
+            charting: Charting::default(),
+            memos: Memos::new(&grain),
+            former_atlases: VecDeque::new(),
+            absences: None,
         }
     }
 
@@ -130,7 +161,10 @@ impl Runs {
 
     /// Adds a run. Unless it is of history, it is newer than all others.
     pub(crate) fn push(&mut self, run: Run) {
-        assert!(self.all().iter().all(|other| other.id != run.id), "G44: two runs have the id {}", run.id);
+        assert!(self.now.stored().all(|other| other.id != run.id), "G44: two runs have the id {}", run.id);
+        if run.atlas_kind().is_some() {
+            return self.set_atlases(self.now.atlases.iter().cloned().chain([Arc::new(run)]).collect());
+        }
         let at: usize = if run.is_history() { self.now.history } else { self.all().len() };
         let mut runs: Vec<Arc<Run>> = self.all().to_vec();
         runs.insert(at, Arc::new(run));
@@ -169,8 +203,26 @@ impl Runs {
     /// False if no run and no batch of history has a row of this entity.
     #[inline(always)]
     pub(crate) fn may_have(&self, name: &Name, hash: u64) -> bool {
-        self.now.changed_tags.has(name) && self.now.changes_with(name, hash, self.all().len()).is_some()
+        self.now.changed_tags.has(name)
+            && self.now.changes_with(name, hash, self.all().len(), false).is_some()
             || self.history.may_have(name, hash, &self.now)
+            || self.bare_may_have(name, hash)
+    }
+
+    /// The same for somebody whom a replay would repeat.
+    #[inline(always)]
+    pub(crate) fn may_have_or_record(&mut self, name: &Name, hash: u64) -> bool {
+        let may_have = self.may_have(name, hash);
+        if !may_have {
+            self.memos.add_absent(name);
+        }
+        may_have
+    }
+
+    #[inline(always)]
+    fn bare_may_have(&self, name: &Name, hash: u64) -> bool {
+        self.now.bare_tags.has(name)
+            && !self.absences.as_ref().is_some_and(|absences| absences.is_absent(name, hash))
     }
 
     /// Begins to look for the newest row of an entity.
@@ -258,6 +310,7 @@ impl Runs {
     /// A batch has become this run.
     fn land(&mut self, run: Run) {
         self.merges.iter_mut().for_each(|merge| merge.owed += MERGED_FOR_A_ROW * run.shape.rows as i64);
+        self.charting.owe(CHARTED_FOR_A_ROW * run.shape.rows);
         self.push(run);
     }
 
@@ -331,7 +384,8 @@ impl Runs {
             }
             let first_input = self.now.runs.iter().position(|run| self.merges[at].reads(run)).unwrap_or(0);
             let has_older_row = |name: &Name, hash: u64| {
-                self.now.changes_with(name, hash, first_input).is_some()
+                (self.now.changes_with(name, hash, first_input, false).is_some()
+                    || self.now.bare_tags.has(name))
                     && !canary::armed(Canary::TombstoneDropped)
                     || self.history.may_have(name, hash, &self.now) && !canary::armed(Canary::HistoryReturns)
             };
@@ -341,6 +395,9 @@ impl Runs {
                 Finishing::Done(run) => {
                     let merge: Merge = self.merges.remove(at);
                     self.merged = [self.merged[0] + 1, self.merged[1] + u64::from(merge.is_full())];
+                    if merge.is_full() {
+                        self.drop_atlases_below(run.id, disk);
+                    }
                     self.replace(&merge, *run);
                 }
             }
@@ -370,7 +427,7 @@ impl Runs {
         let row_bytes: u64 = sum(|run| run.shape.row_bytes) / sum(|run| run.shape.rows).max(1);
         let span: u64 = last.offset.saturating_sub(first.offset);
         let is_due: bool = span >= self.grain.full_merge_bytes && 2 * span >= 5 * entities * row_bytes;
-        is_due && self.all().len() > 1 && !self.merges.iter().any(Merge::is_full)
+        is_due && self.all().len() > 1 && !self.merges.iter().any(Merge::is_full) && !self.is_late()
     }
 
     pub(crate) fn purge(&mut self) {
@@ -385,8 +442,8 @@ impl Runs {
     /// The runs are those of a checkpoint whose entities come to `total`. Appends their list, and returns them. A full
     /// merge begins here, because only now its result can be checked (G18).
     pub(crate) fn list(&mut self, total: Total, out: &mut Vec<u8>, disk: &mut Disk) -> Snapshot {
-        self.all().iter().for_each(|run| run.listed().encode(out));
-        if core::mem::take(&mut self.is_purged) && !self.all().is_empty()
+        self.now.stored().for_each(|run| run.listed().encode(out));
+        if !self.is_late() && core::mem::take(&mut self.is_purged) && !self.all().is_empty()
             || self.wants_full_merge(total.count)
         {
             self.merges.drain(..).for_each(|merge| merge.give_up(disk));
@@ -403,15 +460,15 @@ impl Runs {
 
     /// Where the first record lies that is in a run, or will be, or that somebody reads (G16).
     pub(crate) fn first_place(&self, disk: &Disk) -> Option<Place> {
-        let lists = self.earlier.iter().filter_map(Weak::upgrade).chain([Arc::clone(&self.now.runs)]);
-        let listed = lists.filter_map(|runs| self.now.with(runs).first_place());
+        let in_use = self.earlier.iter().filter(|earlier| earlier.list.strong_count() > 0);
+        let listed = in_use.filter_map(|earlier| earlier.first_place).chain(self.now.first_place());
         let wanted =
             listed.chain(self.writers().filter_map(Writer::first_place)).chain(disk.places_written());
         wanted.min()
     }
 
     fn writers(&self) -> impl Iterator<Item = &Writer> {
-        let of_merges = self.merges.iter().map(|merge| &merge.writer);
+        let of_merges = self.merges.iter().map(|merge| &merge.writer).chain(self.charting.writers());
         of_merges.chain(&self.writer).chain(&self.history.writer).chain(self.ordered.writers())
     }
 
@@ -437,7 +494,7 @@ impl Runs {
 
     /// Bytes of memory that the summaries take.
     pub(crate) fn summary_bytes(&self) -> u64 {
-        self.all().iter().map(|run| run.summary_bytes()).sum::<u64>() + self.history.filter_bytes()
+        self.now.stored().map(|run| run.summary_bytes()).sum::<u64>() + self.history.filter_bytes()
     }
 
     /// Panics when a run is out of order, or the merges do not read disjoint stretches of the list (G15).
@@ -467,6 +524,14 @@ impl Runs {
         }
         assert!(self.writer.is_none() || !self.sealed.is_empty(), "a run is written of no batch");
         assert!(self.now.of_changes().iter().all(|run| !run.is_history()), "G24: history hides a change");
+        for run in self.all().iter().filter(|run| run.is_bare) {
+            assert!(
+                self.is_late() && self.may_stay_bare(run),
+                "G46: no search finds the rows of run {}",
+                run.id
+            );
+            assert!(!self.merges.iter().any(|merge| merge.reads(run)), "G46: the bare run {} merges", run.id);
+        }
         self.history.check_invariants();
     }
 
@@ -480,7 +545,9 @@ impl Runs {
     }
 
     fn next_merge(&mut self) -> Option<Merge> {
-        let is_free = |run: &Run| !self.merges.iter().any(|merge| merge.reads(run));
+        // The late index is about the runs of the checkpoint, and is read from their segments.
+        let stays = |run: &Run| run.is_bare || run.is_history() && self.is_late();
+        let is_free = |run: &Run| !stays(run) && !self.merges.iter().any(|merge| merge.reads(run));
         let rows = |inputs: &[Arc<Run>]| inputs.iter().map(|run| run.shape.rows).sum();
         if let Some(chosen) = compaction::choose(self.now.of_changes(), self.grain.fan_in as usize, is_free) {
             let inputs = self.now.with(self.now.of_changes()[chosen].into());
@@ -503,14 +570,137 @@ impl Runs {
     }
 
     fn set(&mut self, runs: Vec<Arc<Run>>) {
-        let new = self.now.with(runs.into());
-        self.earlier.retain(|list| list.strong_count() > 0);
-        self.earlier.push(Arc::downgrade(&core::mem::replace(&mut self.now, new).runs));
+        self.switch_to(self.now.with(runs.into()));
+    }
+
+    fn switch_to(&mut self, new: Snapshot) {
+        let old = core::mem::replace(&mut self.now, new);
+        self.earlier.retain(|earlier| earlier.list.strong_count() > 0);
+        self.earlier.push(Earlier { list: Arc::downgrade(&old.runs), first_place: old.first_place() });
+        self.charting.is_due = true;
+        self.choose_topics();
+    }
+}
+
+/// What keeps the next start short (G45, G47).
+impl Runs {
+    pub(crate) fn prepare_starts(&mut self) {
+        self.prepares_starts = true;
+        self.choose_topics();
+    }
+
+    /// One step of an atlas that owes entries, or `at_leisure` of any. True if it did something.
+    pub(crate) fn chart(&mut self, at_leisure: bool, tables: &dyn KeyTables, disk: &mut Disk) -> bool {
+        // A replay grows longer for as long as the checkpoint waits for the disk (G38).
+        if !self.prepares_starts || !self.new.tags_pages || self.history.is_writing_checkpoint() {
+            return false;
+        }
+        if !self.is_late() && core::mem::take(&mut self.charting.is_due) {
+            let full_merge =
+                self.merges.iter().find(|merge| merge.is_full()).map_or(0, |it| it.writer.run.id);
+            let spent = self.charting.plan(&Survey { now: &self.now, tables, full_merge }, &mut self.new);
+            self.retire_atlases(&spent);
+            self.choose_topics();
+        }
+        match self.charting.step(at_leisure, tables, &self.grain, disk) {
+            Finishing::Waits => return false,
+            Finishing::Moved => {}
+            Finishing::Done(Charted { atlas, replaces }) => {
+                self.push(atlas);
+                self.retire_atlases(&replaces);
+            }
+        }
+        true
+    }
+
+    pub(crate) fn is_charting(&self) -> bool {
+        self.charting.writers().next().is_some()
+    }
+
+    fn retire_atlases(&mut self, ids: &[u64]) {
+        if ids.is_empty() {
+            return;
+        }
+        let of_rows = self.now.atlases_of(AtlasKind::Rows).map(|atlas| atlas.id);
+        self.former_atlases.extend(of_rows.filter(|id| ids.contains(id)));
+        self.former_atlases.drain(..self.former_atlases.len().saturating_sub(FORMER_ATLASES_MAX));
+        self.set_atlases(self.now.atlases.iter().filter(|atlas| !ids.contains(&atlas.id)).cloned().collect());
+    }
+
+    /// The full merge with this id has ended. It may have dropped rows, so no memo may be about the older atlases.
+    fn drop_atlases_below(&mut self, id: u64, disk: &mut Disk) {
+        self.charting.give_up_below(id, disk);
+        self.former_atlases.retain(|former| *former > id);
+        self.set_atlases(self.now.atlases.iter().filter(|atlas| atlas.id > id).cloned().collect());
+    }
+
+    fn set_atlases(&mut self, atlases: Arc<[Arc<Run>]>) {
+        self.switch_to(Snapshot { atlases, ..self.unpinned() });
+    }
+
+    /// Memos are about all that the next start may leave bare, whichever checkpoint it begins from.
+    fn choose_topics(&mut self) {
+        if !self.prepares_starts {
+            return;
+        }
+        let mut topics = Topics::default();
+        let large = self.now.of_changes().iter().filter(|run| run.is_large(&self.grain));
+        let written = self.now.atlases.iter().chain(large).map(Arc::as_ref);
+        for run in written.chain(self.charting.writers().map(|writer| &writer.run)) {
+            if run.atlas_kind() == Some(AtlasKind::Keys) {
+                topics.has_keys = true;
+            } else {
+                topics.ids.push(run.id);
+                topics.tags.join(run.shape.tags);
+            }
+        }
+        topics.ids.extend(&self.former_atlases);
+        self.memos.turn_to(topics);
+    }
+}
+
+/// A start that leaves runs or tables bare (G46).
+impl Runs {
+    /// Whether a search finds this run's rows without its filter or its fingerprints.
+    pub(crate) fn may_stay_bare(&self, run: &Run) -> bool {
+        let has_it = |atlas: &Arc<Run>| atlas.members.contains(&Member::of_run(run.id));
+        run.is_large(&self.grain) || self.now.atlases_of(AtlasKind::Rows).any(has_it)
+    }
+
+    /// It has all its runs and atlases, and a late index will come. These memos lie in its log.
+    pub(crate) fn await_late_index(&mut self, memos: &[Vec<u8>]) {
+        let of_changes = self.now.of_changes().iter().filter(|run| run.is_bare);
+        let topics = of_changes.chain(self.now.atlases_of(AtlasKind::Rows));
+        let ids: Vec<u64> =
+            topics.map(|run| run.id).filter(|_| !canary::armed(Canary::AnyMemoCounts)).collect();
+        self.absences = Some(Absences::of(memos, &ids, self.now.order));
+    }
+
+    pub(crate) fn is_late(&self) -> bool {
+        self.absences.is_some()
+    }
+
+    /// A memo says that none of these keys is live under a lower number.
+    pub(crate) fn lowest_live(&self, keys: StripeKeys) -> u64 {
+        self.absences.as_ref().map_or(0, |absences| absences.lowest_live(keys))
+    }
+
+    /// The late index has brought the whole runs of the start, and their filter.
+    pub(crate) fn complete(&mut self, of_start: &Snapshot, filter: NewFilter) {
+        assert!(self.absences.take().is_some(), "G46: no late index was awaited");
+        self.switch_to(self.now.completed_by(&of_start.runs));
+        self.history.replace_filter(filter, of_start, &self.now);
+        self.plan_merges();
     }
 }
 
 /// A merge reads so many rows for each that a new run brings. So it ends before the log has grown by much.
 const MERGED_FOR_A_ROW: i64 = 8;
+
+/// An atlas gets so many entries for each row that a new run brings.
+const CHARTED_FOR_A_ROW: u64 = 8;
+
+const FORMER_ATLASES_MAX: usize = 16;
 
 const MERGES_MAX: usize = 3;
 

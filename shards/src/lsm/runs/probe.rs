@@ -38,7 +38,7 @@ pub fn probe_run(page_records: u8, summary: &[u8], page: &[u8], hash: u64) -> Op
     block.resize(BLOCK_BYTES, 0);
     run.checks.fill(check_of_page(&block[HEADER_BYTES..]));
     let mut pages: Range<usize> = run.pages_of(&(hash..=hash));
-    let last: Option<usize> = pages.next_back().filter(|_| run.may_have(hash));
+    let last: Option<usize> = pages.next_back().filter(|_| run.atlas_kind().is_none() && run.matches(hash));
     let whole: Option<usize> = last.filter(|at| run.check(*at, run.place_of(&(*at..at + 1)), &block).is_ok());
     let rows: Option<Vec<u8>> = whole.map(|_| {
         let mut rows: Vec<u8> = Vec::new();

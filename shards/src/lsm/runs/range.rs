@@ -8,7 +8,7 @@ use core::ops::{Range, RangeInclusive};
 use assize_wire::checkpoint::SumDigest;
 
 use super::row::{Order, Row, Tags, sum_of};
-use super::run::Run;
+use super::run::{AtlasKind, Run};
 use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, DiskRead, Place, Ticket};
 
 /// A shard's runs at one moment: those of history, and then the others, the oldest first. They never change, so anybody
@@ -20,6 +20,9 @@ pub struct Snapshot {
     pub(super) history: usize,
     /// Of all the others.
     pub(super) changed_tags: Tags,
+    /// Of the bare runs (G46).
+    pub(super) bare_tags: Tags,
+    pub(super) atlases: Arc<[Arc<Run>]>,
     pub(crate) order: Order,
     pub(super) range_pages: u32,
 }
@@ -30,7 +33,34 @@ impl Snapshot {
         let history = runs.partition_point(|run| run.is_history());
         let mut changed_tags = Tags::default();
         runs[history..].iter().for_each(|run| changed_tags.join(run.shape.tags));
-        Snapshot { runs, history, changed_tags, ..*self }
+        let mut bare_tags = Tags::default();
+        runs.iter().filter(|run| run.is_bare).for_each(|run| bare_tags.join(run.shape.tags));
+        Snapshot { runs, history, changed_tags, bare_tags, atlases: Arc::clone(&self.atlases), ..*self }
+    }
+
+    /// The same where each bare run is replaced by the one of these that has its id.
+    pub(crate) fn completed_by(&self, whole: &[Arc<Run>]) -> Snapshot {
+        let complete = |run: &Arc<Run>| match run.is_bare {
+            true => {
+                whole.iter().find(|other| other.id == run.id).expect("G46: each bare run was read").clone()
+            }
+            false => Arc::clone(run),
+        };
+        self.with(self.runs.iter().map(complete).collect())
+    }
+
+    #[cfg(test)]
+    pub(crate) fn bare_runs(&self) -> usize {
+        self.runs.iter().filter(|run| run.is_bare).count()
+    }
+
+    pub(crate) fn atlases_of(&self, kind: AtlasKind) -> impl Iterator<Item = &Arc<Run>> {
+        self.atlases.iter().filter(move |atlas| atlas.atlas_kind() == Some(kind))
+    }
+
+    /// The runs, and then the atlases.
+    pub(crate) fn stored(&self) -> impl Iterator<Item = &Arc<Run>> {
+        self.runs.iter().chain(self.atlases.iter())
     }
 
     pub(super) fn of_history(&self) -> &[Arc<Run>] {
@@ -70,13 +100,13 @@ impl Snapshot {
     /// Where the first of its records lies.
     #[must_use]
     pub fn first_place(&self) -> Option<Place> {
-        self.runs.iter().map(|run| run.records[0]).min()
+        self.stored().map(|run| run.records[0]).min()
     }
 
     /// Whether its summaries know that this is not the payload of a run's record (E8).
     #[must_use]
     pub fn refutes(&self, run: u64, number: u64, payload: &[u8]) -> bool {
-        self.runs.iter().any(|listed| listed.refutes(run, number, payload))
+        self.stored().any(|listed| listed.refutes(run, number, payload))
     }
 
     /// Ranges of a few pages each, which together have all hashes. Many runs of history make a range larger, but not

@@ -1,14 +1,19 @@
 //! The newest row of one entity (G10). It tries the runs whose filters match, the newest first, and compares whole
 //! names on every page that may hold the hash. History comes last.
+//!
+//! It reads a bare run of changes whatever the hash. An atlas tells it which bare runs of history to read (G46).
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
 
-use super::prints::Print;
+use super::atlas::Atlas;
+use super::prints::{Print, word_of};
 use super::range::Snapshot;
 use super::row::Row;
+use super::run::{AtlasKind, Member, Run};
 use crate::Name;
 use crate::lsm::disk::{Damage, Place};
 use crate::state::State;
@@ -19,25 +24,28 @@ impl Snapshot {
         if !self.changed_tags.has(name) {
             return;
         }
-        for run in self.of_changes().iter().filter(|run| run.shape.tags.has(name)) {
+        for run in self.of_changes().iter().filter(|run| run.shape.tags.has(name) && !run.is_bare) {
             run.filter.prefetch(hash);
         }
     }
 
-    /// The last run of changes before the run `end` that may have a row of this entity.
+    /// The last run of changes before the run `end` that may have a row of this entity. `asks_bare` is false where no
+    /// bare run has one.
     #[inline]
-    pub(super) fn changes_with(&self, name: &Name, hash: u64, end: usize) -> Option<usize> {
+    pub(super) fn changes_with(&self, name: &Name, hash: u64, end: usize, asks_bare: bool) -> Option<usize> {
         let runs = self.runs.get(self.history..end).filter(|_| self.changed_tags.has(name))?;
-        Some(self.history + runs.iter().rposition(|run| run.shape.tags.has(name) && run.may_have(hash))?)
+        let may_have =
+            |run: &Arc<Run>| run.shape.tags.has(name) && (run.matches(hash) || run.is_bare && asks_bare);
+        Some(self.history + runs.iter().rposition(may_have)?)
     }
 
-    /// The same of the runs of history. The misses of the cache in all of them overlap.
+    /// The same of the runs of history that are not bare. The misses of the cache in all of them overlap.
     pub(super) fn history_with(&self, name: &Name, hash: u64, end: usize) -> Option<usize> {
         let runs = &self.runs[..end.min(self.history)];
-        let of_kind = runs.iter().filter(|run| run.shape.tags.has(name));
+        let of_kind = runs.iter().filter(|run| run.shape.tags.has(name) && !run.is_bare);
         of_kind.clone().for_each(|run| run.prints.prefetch_start(Print::of(hash)));
         of_kind.for_each(|run| run.prints.prefetch_bits(Print::of(hash)));
-        runs.iter().rposition(|run| run.shape.tags.has(name) && run.may_have(hash))
+        runs.iter().rposition(|run| run.shape.tags.has(name) && run.matches(hash))
     }
 }
 
@@ -47,11 +55,23 @@ pub(crate) struct Search {
     snapshot: Snapshot,
     name: Name,
     hash: u64,
-    /// The run that it is in, and the pages of it that are left. The last of them is read next.
-    run: usize,
+    /// What it reads, and the pages of that which are left. The last of them is read next.
+    source: Source,
     pages: Range<usize>,
+    /// The runs and the atlases below these are still to be considered.
+    runs_left: usize,
+    atlases_left: usize,
+    /// The bare runs that an atlas has named, and that are still to be read.
+    named: Vec<usize>,
     /// The entity's row, if a batch of history had it when the search began. That batch is in no run of the snapshot.
     unwritten: Option<Vec<u8>>,
+}
+
+/// By its place in the snapshot.
+#[derive(Clone, Copy, Debug)]
+enum Source {
+    Run(usize),
+    Atlas(usize),
 }
 
 /// What a page has told.
@@ -66,8 +86,11 @@ impl Search {
     pub(super) fn new(snapshot: &Snapshot, name: Name, unwritten: Option<Row<'_>>) -> Search {
         Search {
             hash: snapshot.order.hash(&name),
-            run: snapshot.runs.len(),
+            source: Source::Run(0),
             pages: 0..0,
+            runs_left: snapshot.runs.len(),
+            atlases_left: if snapshot.bare_tags.has(&name) { snapshot.atlases.len() } else { 0 },
+            named: Vec::new(),
             snapshot: snapshot.clone(),
             name,
             unwritten: unwritten.map(|row| row.0.to_vec()),
@@ -76,13 +99,33 @@ impl Search {
 
     /// The page that is to be read next. None if no run has the entity.
     pub(crate) fn next_page(&mut self) -> Option<Place> {
-        let Search { snapshot, name, hash, run, pages, unwritten } = self;
-        while Range::is_empty(pages) {
-            let in_history = || unwritten.is_none().then(|| snapshot.history_with(name, *hash, *run))?;
-            *run = snapshot.changes_with(name, *hash, *run).or_else(in_history)?;
-            *pages = snapshot.runs[*run].pages_of(&(*hash..=*hash));
+        while self.pages.is_empty() {
+            self.source = self.next_source()?;
+            self.pages = match self.source {
+                Source::Run(run) => self.snapshot.runs[run].pages_of(&(self.hash..=self.hash)),
+                Source::Atlas(atlas) => Atlas(&self.snapshot.atlases[atlas]).pages_of(self.hash),
+            };
         }
-        Some(snapshot.runs[*run].place_of(&(pages.end - 1..pages.end)))
+        let source: &Run = match self.source {
+            Source::Run(run) => &self.snapshot.runs[run],
+            Source::Atlas(atlas) => &self.snapshot.atlases[atlas],
+        };
+        Some(source.place_of(&(self.pages.end - 1..self.pages.end)))
+    }
+
+    fn next_source(&mut self) -> Option<Source> {
+        let Search { snapshot, name, hash, runs_left, atlases_left, named, unwritten, .. } = self;
+        let in_history = || unwritten.is_none().then(|| snapshot.history_with(name, *hash, *runs_left))?;
+        let run = snapshot.changes_with(name, *hash, *runs_left, true).or_else(in_history);
+        *runs_left = run.unwrap_or(0);
+        if let Some(run) = run.or_else(|| named.pop()) {
+            return Some(Source::Run(run));
+        }
+        let may_help = |atlas: &Arc<Run>| {
+            unwritten.is_none() && atlas.atlas_kind() == Some(AtlasKind::Rows) && atlas.shape.tags.has(name)
+        };
+        *atlases_left = snapshot.atlases[..*atlases_left].iter().rposition(may_help)?;
+        Some(Source::Atlas(*atlases_left))
     }
 
     /// The state of an entity that no run has.
@@ -92,12 +135,30 @@ impl Search {
 
     /// That page has come.
     pub(crate) fn take<'a>(&mut self, place: Place, block: &'a [u8]) -> Result<Sought<'a>, Damage> {
-        self.snapshot.runs[self.run].check(self.pages.end - 1, place, block)?;
+        let run = match self.source {
+            Source::Run(run) => run,
+            Source::Atlas(atlas) => return self.take_atlas_page(atlas, block).map(|()| Sought::Elsewhere),
+        };
+        self.snapshot.runs[run].check(self.pages.end - 1, place, block)?;
         self.pages.end -= 1;
         const NAME: usize = ENTITY_HEAD_BYTES - 1;
         let head: [u8; ENTITY_HEAD_BYTES] = Row::head(&self.name, 0);
         Ok(Row::all_of_block(block)
             .find(|row| row.0[..NAME] == head[..NAME])
             .map_or(Sought::Elsewhere, Sought::Found))
+    }
+
+    fn take_atlas_page(&mut self, atlas: usize, block: &[u8]) -> Result<(), Damage> {
+        let Search { snapshot, hash, pages, named, .. } = self;
+        let wanted = word_of(*hash);
+        Atlas(&snapshot.atlases[atlas]).read(pages.end - 1, block, |member, word| {
+            if word == wanted {
+                let is_it = |run: &Arc<Run>| run.is_bare && Member::of_run(run.id) == *member;
+                let run = snapshot.of_history().iter().position(is_it).filter(|run| !named.contains(run));
+                named.extend(run);
+            }
+        })?;
+        pages.end -= 1;
+        Ok(())
     }
 }

@@ -8,7 +8,7 @@ use super::filter::Filter;
 use super::page_tags::PageTags;
 use super::prints::Prints;
 use super::row::{PAGE_BYTES, Row, check_of_page};
-use super::run::{Run, Shape};
+use super::run::{AtlasKind, Member, Run, Shape};
 use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Disk, Place, Ticket};
 use crate::pieces;
@@ -30,10 +30,10 @@ pub(super) struct Writer {
 }
 
 /// What a step of a writer came to.
-pub(super) enum Finishing {
+pub(super) enum Finishing<Written = Box<Run>> {
     Waits,
     Moved,
-    Done(Box<Run>),
+    Done(Written),
 }
 
 /// Begins the runs of one shard.
@@ -52,7 +52,7 @@ impl NewRuns {
         let mut writer = self.begin_empty(of_merge);
         writer.run.filter = Filter::for_rows(rows);
         if self.tags_pages {
-            writer.run.shape.has_page_tags = 1;
+            writer.run.shape.form = Shape::TAGGED;
             writer.run.page_tags = PageTags::zeroed(0);
         }
         writer
@@ -66,9 +66,19 @@ impl NewRuns {
         writer
     }
 
+    /// Nothing waits for an atlas, so it is written as a merge is.
+    pub(super) fn begin_atlas(&mut self, kind: AtlasKind, members: Vec<Member>) -> Writer {
+        let mut writer = self.begin_empty(true);
+        writer.run.shape.form = kind as u32;
+        writer.run.shape.row_bytes = size_of_val(&members[..]) as u64;
+        writer.run.members = members;
+        writer
+    }
+
     fn begin_empty(&mut self, of_merge: bool) -> Writer {
         self.last_id += 1;
-        let shape = Shape { record_pages: self.grain.record_pages, ..Shape::default() };
+        let pages_max = if self.tags_pages { u32::MAX } else { Grain::SMALL_RECORD_PAGES };
+        let shape = Shape { record_pages: self.grain.record_pages.min(pages_max), ..Shape::default() };
         Writer {
             run: Run { id: self.last_id, shape, ..Run::default() },
             of_merge,
@@ -90,7 +100,12 @@ impl Writer {
             self.under_way.pop_front();
             self.run.records.push(place);
         }
-        self.under_way.len() < 3 * FLUSHED_TOGETHER
+        self.under_way.len() < 3 * self.flushed_together()
+    }
+
+    /// Records of one flush.
+    fn flushed_together(&self) -> usize {
+        (FLUSHED_PAGES / self.run.shape.record_pages.max(Grain::SMALL_RECORD_PAGES)) as usize
     }
 
     /// Where its first record lies, once that is known here.
@@ -121,6 +136,13 @@ impl Writer {
         self.run.shape.tags.add(&row.name());
     }
 
+    /// The next page of an atlas, whose bucket is not below any before it.
+    pub(super) fn push_atlas_page(&mut self, bucket: u64, entries: &[u8], disk: &mut Disk) {
+        self.begin_page(bucket, disk);
+        self.record.extend_from_slice(entries);
+        self.seal_page();
+    }
+
     /// One step behind the last row.
     pub(super) fn finish(&mut self, disk: &mut Disk) -> Finishing {
         if !self.has_room(disk) {
@@ -129,6 +151,8 @@ impl Writer {
         if !core::mem::replace(&mut self.is_closed, true) {
             if self.rows > 0 {
                 self.end_page();
+            }
+            if !self.record.is_empty() {
                 self.give_record(disk);
             }
             if self.is_history {
@@ -180,10 +204,14 @@ impl Writer {
     fn end_page(&mut self) {
         let length = (self.record.len() - self.page - 2) as u16;
         self.record[self.page..][..2].copy_from_slice(&length.to_le_bytes());
+        self.seal_page();
+        self.rows = 0;
+    }
+
+    fn seal_page(&mut self) {
         self.record.resize(self.page + PAGE_BYTES, 0);
         self.run.checks.push(check_of_page(&self.record[self.page..]));
         self.run.shape.pages += 1;
-        self.rows = 0;
     }
 
     fn give_record(&mut self, disk: &mut Disk) {
@@ -193,10 +221,10 @@ impl Writer {
 
     fn give(&mut self, payload: Vec<u8>, is_last: bool, disk: &mut Disk) {
         let number: usize = self.run.records.len() + self.under_way.len();
-        let flush: bool = is_last || (number + 1).is_multiple_of(FLUSHED_TOGETHER);
+        let flush: bool = is_last || (number + 1).is_multiple_of(self.flushed_together());
         self.under_way.push_back(disk.write(self.of_merge, (self.run.id, number as u64), flush, payload));
     }
 }
 
-/// Records of one flush.
-const FLUSHED_TOGETHER: usize = 16;
+/// Pages of one flush, where the records are full.
+const FLUSHED_PAGES: u32 = 256;

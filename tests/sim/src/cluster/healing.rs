@@ -477,7 +477,7 @@ impl Replica {
     }
 
     /// What lies below the checkpoint in the logs of outcomes, keys and entities.
-    fn old_records(&mut self, and_newer: bool) -> Vec<ScannedRecord> {
+    pub(super) fn old_records(&mut self, and_newer: bool) -> Vec<ScannedRecord> {
         let (superblock, mut records) = (self.superblock(), Vec::new());
         for cut in superblock.cuts.iter().filter(|cut| !LogIds::are_stripes(cut.log)) {
             let scan =

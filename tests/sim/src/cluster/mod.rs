@@ -35,6 +35,7 @@ pub(crate) mod flooders;
 mod hand_overs;
 mod healing;
 pub mod health;
+pub(crate) mod late;
 mod library;
 mod liveness;
 mod member_cases;

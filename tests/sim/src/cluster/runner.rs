@@ -40,6 +40,8 @@ pub enum Kind {
     Reach,
     /// Mostly the same, beside floods of reads and queries.
     Flood,
+    /// A bank that reaches, with much history that its starts leave bare.
+    Late,
     /// A cluster to which an author publishes modules.
     Modules,
     /// A single replica, and everything at once.
@@ -56,7 +58,7 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, as they are named on the command line.
-    pub const NAMED: [(Kind, &str); 19] = [
+    pub const NAMED: [(Kind, &str); 20] = [
         (Kind::Swarm, "cluster"),
         (Kind::Load, "cluster-load"),
         (Kind::Checkpoints, "cluster-checkpoints"),
@@ -70,6 +72,7 @@ impl Kind {
         (Kind::Journal, "journal"),
         (Kind::Reach, "reach"),
         (Kind::Flood, "flood"),
+        (Kind::Late, "late"),
         (Kind::Modules, "modules"),
         (Kind::SingleSwarm, "swarm"),
         (Kind::SingleLoad, "load"),

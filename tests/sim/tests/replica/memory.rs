@@ -1,5 +1,6 @@
 //! One replica whose memory is another at each start (G1).
 
+use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::runner::{Kind, Run, STEPS, Summary};
 use assize_sim::options::Faults;
 use assize_sim::seeds::cases;
@@ -38,4 +39,26 @@ fn g15_a_power_cut_in_a_merge_loses_nothing() {
     let summaries = (0..16).map(|seed| run(seed).unwrap_or_else(|failure| panic!("{failure}")));
     let stored = summaries.fold(Summary::default(), Summary::and).stored;
     assert!(stored.merges_cut >= 5, "too few merges were cut: {stored}");
+}
+
+#[test]
+fn g46_g47_events_come_to_the_same_before_a_late_index_has_come() {
+    let mut met = Summary::default();
+    for seed in 0..100 {
+        met = met.and(Kind::Late.pass(seed));
+        if met.stored.bare_runs >= 100 && met.stored.bare_tables >= 20 {
+            return;
+        }
+    }
+    panic!("too little was bare: {}", met.stored);
+}
+
+#[test]
+fn g46_a_bare_table_that_cannot_be_read_is_made_anew_from_its_keys() {
+    assert_eq!(ClusterWorld::tables_decay_while_bare(1).replica().stored().damaged, 0);
+}
+
+#[test]
+fn g46_a_bare_run_whose_summary_cannot_be_read_is_damage() {
+    assert_eq!(ClusterWorld::runs_decay_while_bare(1).replica().stored().damaged, 1);
 }

@@ -1,5 +1,6 @@
 //! History beside a map: through changes, checkpoints, merges and starts.
 
+mod late;
 mod starts;
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -31,6 +32,7 @@ struct Shelved {
     /// The shard that sorts its history, and what that has not answered yet.
     sorter: Option<ShardId>,
     unsorted: VecDeque<Unsorted>,
+    memos: Vec<Vec<u8>>,
 }
 
 /// What a checkpoint has.
@@ -64,6 +66,7 @@ impl Shelved {
             slot: Slot(1),
             sorter: None,
             unsorted: VecDeque::new(),
+            memos: Vec::new(),
         }
     }
 
@@ -107,7 +110,13 @@ impl Shelved {
             .extend(core::iter::from_fn(|| runs.poll_unsorted(|| self.sorter)).map(|(_, rows)| rows));
         let has_sorted =
             self.unsorted.pop_front().map(|rows| runs.history.take_sorted(rows.sort())).is_some();
-        has_sorted | self.store.entities.evict(|_, _, _| true) | self.store.make_room(true) | self.serve()
+        let has_charted = runs.chart(true, &late::NoTables, &mut self.store.disk);
+        self.memos.extend(core::iter::from_fn(|| self.store.poll_memo()));
+        has_sorted
+            | has_charted
+            | self.store.entities.evict(|_, _, _| true)
+            | self.store.make_room(true)
+            | self.serve()
     }
 
     fn check(&self) {
