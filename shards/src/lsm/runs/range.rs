@@ -112,8 +112,10 @@ impl Snapshot {
     /// Ranges of a few pages each, which together have all hashes. Many runs of history make a range larger, but not
     /// beyond so many bytes.
     pub fn ranges(&self, bytes_max: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
-        let room = (bytes_max / BLOCK_BYTES as u64).saturating_sub(self.runs.len() as u64);
-        self.ranges_of(self.pages_of_range().min(room).max(self.range_pages.into()))
+        let pages_max = bytes_max / BLOCK_BYTES as u64;
+        let room = pages_max.saturating_sub(self.runs.len() as u64);
+        let pages_min = u64::from(self.range_pages).min(pages_max / 2);
+        self.ranges_of(self.pages_of_range().min(room).max(pages_min))
     }
 
     /// The same for somebody who reads the pages of a range at once, and has nothing else to do.
