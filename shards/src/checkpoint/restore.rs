@@ -216,7 +216,7 @@ impl ShardRestore {
         self.shard.warden.restores_cold(self.head.keys_next)
     }
 
-    /// Takes up such a table, if it wants tables and this one has the next key. Returns a maker if it takes up a bare one.
+    /// Takes up such a table, if it wants tables and this one has the next key. Returns a maker for a bare one.
     pub fn table(&mut self, table: StoredTable) -> Option<TableMaker> {
         self.wants_tables().then(|| self.shard.warden.restore_table(table))?
     }

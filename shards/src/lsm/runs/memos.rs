@@ -111,6 +111,12 @@ impl Memos {
         }
     }
 
+    /// An id may be what a purge is to erase, so none that came before it is written (U14).
+    pub(super) fn forget(&mut self) {
+        self.names.clear();
+        self.sealed.clear();
+    }
+
     pub(crate) fn has_sealed(&self) -> bool {
         !self.sealed.is_empty()
     }

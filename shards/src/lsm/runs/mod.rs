@@ -431,6 +431,7 @@ impl Runs {
     }
 
     pub(crate) fn purge(&mut self) {
+        self.memos.forget();
         self.is_purged = !self.all().is_empty() || self.history.unwritten_count() > 0;
     }
 

@@ -6,12 +6,13 @@ use core::ops::{Range, RangeInclusive};
 
 use assize_wire::checkpoint::ListedRun;
 use proptest::prelude::*;
+use zerocopy::IntoBytes;
 
 use super::{Listed, Model, Shelved, grain, name, total_of};
 use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
 use crate::lsm::runs::{KeyTables, Member, NewFilter, Run};
-use crate::{LateIndex, StoredRun};
+use crate::{LateIndex, Name, StoredRun};
 
 pub(super) struct NoTables;
 
@@ -269,6 +270,22 @@ fn g45_g46_a_purge_waits_for_the_late_index_and_then_no_atlas_keeps_the_old_rows
     assert!(started.store.wants_checkpoint());
     started.checkpoint();
     assert!(!started.store.is_purging() && started.store.first_run_place().unwrap().offset >= end);
+}
+
+#[test]
+fn g47_u14_no_memo_that_is_written_after_a_purge_has_an_id_from_before_it() {
+    for is_purged in [false, true] {
+        let mut shelved = Shelved::of_large_pages(2000);
+        shelved.add(0..2500);
+        shelved.put(777_777, Some(&[1]));
+        if is_purged {
+            shelved.store.purge();
+        }
+        shelved.add(2500..3500);
+        let has_it =
+            |memo: &Vec<u8>| memo.windows(size_of::<Name>()).any(|id| id == name(777_777).as_bytes());
+        assert_eq!(shelved.memos.iter().any(has_it), !is_purged);
+    }
 }
 
 #[test]
