@@ -328,6 +328,21 @@ pub(crate) fn program_of(
     (Arc::new(domains), first, logic)
 }
 
+fn shard_config(shape: &Shape, shard: ShardId, logic: LogicVersions) -> ShardConfig {
+    ShardConfig {
+        shard,
+        replica: shape.replica,
+        members: shape.first_members(),
+        routing: shape.routing(),
+        body_seed: 11,
+        ttl_ns: shape.ttl_ns,
+        warden_capacity: shape.warden_capacity,
+        entity_capacity: shape.entity_capacity,
+        logic,
+        budget: shape.budget,
+    }
+}
+
 /// A core as a start builds it. What its shards have left bare joins `late_loads`.
 pub fn build_core(
     shape: &Shape,
@@ -342,19 +357,8 @@ pub fn build_core(
     let id = CoreId(core as u16);
     let owned: Vec<ShardId> = layout.owned_by(id);
     let mut shard = |shard: &ShardId| {
-        let config = ShardConfig {
-            shard: *shard,
-            replica: shape.replica,
-            members: shape.first_members(),
-            routing: shape.routing(),
-            body_seed: 11,
-            ttl_ns: shape.ttl_ns,
-            warden_capacity: shape.warden_capacity,
-            entity_capacity: shape.entity_capacity,
-            // As in the engine, a shard learns here that its states may be wider than its records.
-            logic: if domains.meets_modules(&logic) { logic } else { first },
-            budget: shape.budget,
-        };
+        // As in the engine, a shard learns here that its states may be wider than its records.
+        let config = shard_config(shape, *shard, if domains.meets_modules(&logic) { logic } else { first });
         let (domains, guard) = (Arc::clone(&domains), Arc::new(Guard));
         let checkpoint = recovered.checkpoint.as_ref();
         let Started { shard, late } =
