@@ -16,7 +16,7 @@ use super::decisions::{LogDecision, LogInput, Remains};
 use super::gap::{Gap, unwritten};
 use super::window::Window;
 use crate::block::BlockBuffer;
-use crate::header::{Entry, LogIdentity, RecordFault, RecordHeader, RecordLocation};
+use crate::header::{Entry, LogIdentity, Mark, RecordFault, RecordHeader, RecordLocation};
 use crate::limits::{BLOCK_BYTES, RECORD_HEADER_BYTES};
 use crate::log::LogEnd;
 use crate::operation::{DeviceError, SegmentId, SegmentReader};
@@ -239,10 +239,10 @@ pub(super) struct Scanner<'a> {
     corrects: bool,
 }
 
-/// A record that is whole, or that one corrected bit makes whole.
+/// A record that is whole, or that one corrected bit makes whole. A memo needs only its header.
 struct Readable {
     record: ScannedRecord,
-    /// What the correction has mended.
+    /// What the correction has mended, or what the memo lacks.
     corrected: Option<RecordFault>,
 }
 
@@ -441,6 +441,25 @@ impl Scanner<'_> {
         }
         let first = self.window.get(self.reader, offset, BLOCK_BYTES)?;
         let header = RecordHeader::decode(&identity, offset, first)?;
+        match self.record_with(header) {
+            Err(fault) if matches!(header.entry, Entry::Memo { .. }) => Ok(self.damaged_memo(header, fault)),
+            read => read,
+        }
+    }
+
+    /// A start can do without a memo, so a damaged one only links the chain (G47). Nothing else that its header says is
+    /// believed, because no checksum vouches for it.
+    fn damaged_memo(&self, header: RecordHeader, fault: RecordFault) -> Readable {
+        let incarnation = self.cut.map_or(Incarnation(0), |cut| cut.incarnation).min(header.incarnation);
+        let header = RecordHeader { incarnation, mark: Mark::default(), durable_through: 0, ..header };
+        let location = self.window.identity.location(header.offset, header.record_bytes() as u32);
+        let record = ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default() };
+        Readable { record, corrected: Some(fault) }
+    }
+
+    fn record_with(&mut self, header: RecordHeader) -> Result<Readable, RecordFault> {
+        let identity = self.window.identity;
+        let offset = header.offset;
         let bytes = header.record_bytes();
         let record = self.window.get(self.reader, offset, bytes)?;
         let correct = |fault| {

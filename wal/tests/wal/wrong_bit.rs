@@ -1,6 +1,7 @@
-//! A start meets a record with one wrong bit (E8, E23).
+//! A start meets a record with one wrong bit (E8, E23), or a damaged memo (G47).
 
-use assize_wal::{RecordLocation, SegmentId};
+use assize_wal::{Entry, RecordLocation, SegmentId};
+use assize_wire::{ShardId, Slot};
 
 use crate::lazy_log::{LOG, LazyLog};
 
@@ -43,6 +44,32 @@ fn e23_a_wrong_bit_is_a_torn_write_unless_its_record_is_known_to_have_been_durab
                 write(&mut log);
             }
             assert!(is_kept_by_a_start(&mut log, record));
+        }
+    }
+}
+
+#[test]
+fn g47_a_start_goes_on_behind_a_damaged_memo_and_behind_no_other_damaged_record() {
+    let memo = Entry::Memo { shard: ShardId(0), slot: Slot(1) };
+    let keys = Entry::Keys { shard: ShardId(0), first: 0, next: 1 };
+    for (entry, goes_on) in [(memo, true), (keys, false)] {
+        for (later, is_unreadable) in [(0, false), (0, true), (1, false), (1, true)] {
+            let mut log = LazyLog::new(1);
+            log.spare_bytes = 0;
+            log.log.append(entry, assize_wal::salvage::copy(&[7; 6000])).unwrap();
+            log.settle();
+            let damaged = log.durable.last().unwrap().1;
+            let last = (0..later).map(|_| write(&mut log)).last().unwrap_or(damaged);
+            log.checkpoint(SegmentId(0));
+            if is_unreadable {
+                log.device.make_unreadable(LOG, damaged.segment, damaged.offset + 4096);
+            } else {
+                (1000..1300)
+                    .for_each(|byte| log.device.flip_bit(LOG, damaged.segment, damaged.offset + byte, 0));
+            }
+            let scan = log.skim().0;
+            let has_all = scan.records.last().is_some_and(|record| record.location == last);
+            assert_eq!([has_all, log.judge(scan).is_ok()], [goes_on; 2], "{entry:?}, {later} behind it");
         }
     }
 }
