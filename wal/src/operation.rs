@@ -200,6 +200,12 @@ impl DeviceError {
         matches!(self, DeviceError::Io { code, .. } if *code == CANCELLED || shortage_advice(*code).is_some())
     }
 
+    /// Whether there is no such file.
+    #[must_use]
+    pub fn is_absent(&self) -> bool {
+        matches!(self, DeviceError::Io { code: NO_ENTRY, .. })
+    }
+
     /// Whether the file's owner or mode forbade it. That says nothing of the bytes either.
     #[must_use]
     pub fn is_denied(&self) -> bool {

@@ -45,8 +45,11 @@ impl Window {
             let read = self
                 .read_on(reader, missing.max(SCAN_CHUNK_BYTES).min(rest))
                 .or_else(|_| self.read_on(reader, missing));
-            if read.is_err() {
-                return Err(self.unreadable(reader, segment, within, bytes));
+            match read {
+                Ok(()) => {}
+                // A running replica has taken the file away. To try each of its blocks would take minutes in all.
+                Err(error) if error.is_absent() => return Err(RecordFault::NoSegment),
+                Err(_) => return Err(self.unreadable(reader, segment, within, bytes)),
             }
         }
         let start = (within - self.offset) as usize;
@@ -115,10 +118,13 @@ mod tests {
         fn read(
             &mut self,
             _: LogId,
-            _: SegmentId,
+            segment: SegmentId,
             offset: u64,
             into: &mut [Block],
         ) -> Result<(), DeviceError> {
+            if segment != SegmentId(0) {
+                return Err(DeviceError::Io { code: 2, place: "another segment".to_string() });
+            }
             let first = offset / BLOCK_BYTES as u64;
             assert!(first + into.len() as u64 <= BLOCKS, "a read beyond the segment");
             if (first..first + into.len() as u64).contains(&self.bad) {
@@ -140,12 +146,21 @@ mod tests {
         }
     }
 
+    fn identity() -> LogIdentity {
+        let segment_bytes = BLOCKS * BLOCK_BYTES as u64;
+        LogIdentity {
+            cluster: ClusterId(1),
+            record_key: 1,
+            replica: ReplicaId(0),
+            log: LogId(0),
+            segment_bytes,
+        }
+    }
+
     /// Looks at every record of so many blocks as the scan does: at its first block, then at all of it. Returns the
     /// records that were whole.
     fn read_records(reader: &mut Numbered, blocks: u64) -> u64 {
-        let segment_bytes = BLOCKS * BLOCK_BYTES as u64;
-        let (cluster, replica) = (ClusterId(1), ReplicaId(0));
-        let identity = LogIdentity { cluster, record_key: 1, replica, log: LogId(0), segment_bytes };
+        let identity = identity();
         let mut window = Window::new(identity, SegmentId(0));
         let mut whole = 0;
         for record in 0..BLOCKS / blocks {
@@ -166,6 +181,14 @@ mod tests {
             }
         }
         whole
+    }
+
+    #[test]
+    fn a_file_that_has_gone_is_no_segment_so_a_scan_passes_all_its_blocks_at_once() {
+        let mut reader = Numbered { bad: u64::MAX, blocks_read: 0 };
+        let mut window = Window::new(identity(), SegmentId(0));
+        let offset = identity().start_of(SegmentId(1));
+        assert_eq!(window.get(&mut reader, offset, BLOCK_BYTES), Err(RecordFault::NoSegment));
     }
 
     #[test]

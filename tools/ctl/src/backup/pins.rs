@@ -23,6 +23,8 @@ use crate::exit::Ended;
 pub(super) struct Pins {
     data: ReadOnlyDirectory,
     folder: PathBuf,
+    /// One pin of each log. A start of the replica removes all pins.
+    witnesses: Vec<PathBuf>,
     /// The data directory itself, locked. `backup take` and `backup follow` would remove each other's pins.
     _turn: File,
 }
@@ -42,7 +44,7 @@ impl Pins {
         }
         let folder = data.root().join(PINNED_FOLDER);
         remove_folder(&folder)?;
-        Ok(Pins { data: data.clone(), folder, _turn: turn })
+        Ok(Pins { data: data.clone(), folder, witnesses: Vec::new(), _turn: turn })
     }
 
     /// The pinned segments, laid out as in a data directory.
@@ -50,8 +52,12 @@ impl Pins {
         ReadOnlyDirectory::unlocked(&self.folder)
     }
 
-    /// Pins every segment that is there now.
+    /// Pins every segment that is there now. It fails if earlier pins have gone, because whoever has read those may
+    /// have taken that for the end of a log.
     pub(super) fn add(&mut self) -> Result<(), Interrupted> {
+        if !self.witnesses.iter().all(|pin| pin.exists()) {
+            return Err(Interrupted::Gone);
+        }
         let failed = |path: &Path, error| {
             Interrupted::from(Ended::Io(
                 format!("keeping {} (it takes the rights of the replica's own user)", path.display()),
@@ -73,6 +79,9 @@ impl Pins {
                     Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(Interrupted::Gone),
                     Err(error) => return Err(failed(&from, error)),
                 }
+                if self.witnesses.iter().all(|witness| witness.parent() != pin.parent()) {
+                    self.witnesses.push(pin);
+                }
             }
         }
         Ok(())
@@ -80,6 +89,7 @@ impl Pins {
 
     /// Removes all.
     pub(super) fn clear(&mut self) -> Result<(), Ended> {
+        self.witnesses.clear();
         remove_folder(&self.folder)
     }
 }
@@ -92,3 +102,26 @@ impl Drop for Pins {
 }
 
 const TRIED_EVERY: Duration = Duration::from_millis(50);
+
+#[cfg(test)]
+mod tests {
+    use assize_wal::SegmentId;
+    use assize_wire::LogId;
+
+    use super::*;
+
+    #[test]
+    fn a_backup_begins_again_once_a_start_has_removed_its_pins() {
+        let data = tempfile::tempdir().unwrap();
+        let segment = Place::Segment(LogId(0), SegmentId(0)).path(data.path());
+        fs::create_dir(segment.parent().unwrap()).unwrap();
+        fs::write(segment, []).unwrap();
+        let Ok(mut pins) = Pins::new(&ReadOnlyDirectory::unlocked(data.path()), &Signals::unbound()) else {
+            panic!("nobody else has the directory");
+        };
+        assert!(pins.add().is_ok() && pins.add().is_ok());
+        fs::remove_dir_all(data.path().join(PINNED_FOLDER)).unwrap();
+        assert!(matches!(pins.add(), Err(Interrupted::Gone)));
+        assert!(pins.clear().is_ok() && pins.add().is_ok());
+    }
+}
