@@ -61,6 +61,7 @@ impl ClusterWorld {
         let mut world = ClusterWorld::before_late_index(seed);
         let replica = world.replica();
         replica.spoil_all(|entry| matches!(entry, Entry::Run { .. }));
+        // The checker allows damage only after a fault that the simulator has caused.
         replica.seen.misreads += 1;
         // No client acts, so only the late index meets the damage.
         while !replica.failed {

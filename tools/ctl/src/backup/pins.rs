@@ -40,6 +40,7 @@ impl Pins {
                 Err(TryLockError::WouldBlock) => signals.check()?,
                 Err(TryLockError::Error(error)) => return Err(failed(error)),
             }
+            // A lock that blocks would keep it from obeying a signal.
             thread::sleep(TRIED_EVERY);
         }
         let folder = data.root().join(PINNED_FOLDER);
