@@ -1,9 +1,9 @@
-"""Starts of one ledger as it grows."""
+"""Starts of one application as it grows."""
 
 import ctypes
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
@@ -36,14 +36,34 @@ def ages(run: Round, *, millions: str = "10 40 70 100", kills: int = 3, pause: i
             done = applied(cluster)
             drive(cluster, transfers(done, age * 1_000_000 - done))
             for kill in range(1, kills + 1):
-                load = start_driving(cluster, transfers(applied(cluster), 100_000_000))
-                try:
-                    await_worst_moment(cluster)
-                    cluster.kill(0)
-                finally:
-                    processes.end(load)
+                kill_at_worst_moment(cluster, transfers(applied(cluster), 100_000_000))
                 time.sleep(pause)
-                yield f"{age} M: kill {kill}", start_without_late_index(cluster)
+                figures = start_without_late_index(cluster, lambda: transfers(applied(cluster), LATE_TRANSFERS))
+                yield f"{age} M: kill {kill}", figures
+
+
+def tpcc_ages(run: Round, *, steps: int = 5, seconds: int = 60, kills: int = 2, pause: int = 0, warehouses: int = 4) -> Cases:
+    """The same for TPC-C, which grows for --seconds before the kills of each step."""
+    mix = f"mix --size {warehouses} --count"
+    with serving(run, "tpcc", 1, "outcomes.changes = false") as cluster:
+        cluster.patience_s = 600
+        drive(cluster, f"populate --size {warehouses}")
+        for step in range(1, steps + 1):
+            yield f"step {step}", drive(cluster, f"{mix} {seconds}") | {"M entities": cluster.metric(0, "shard_entities") / 1e6}
+            for kill in range(1, kills + 1):
+                kill_at_worst_moment(cluster, f"{mix} 900")
+                time.sleep(pause)
+                yield f"step {step}: kill {kill}", start_without_late_index(cluster, lambda: f"{mix} 3")
+        drive(cluster, f"audit --size {warehouses}")
+
+
+def kill_at_worst_moment(cluster: Replicas, options: str) -> None:
+    load = start_driving(cluster, options)
+    try:
+        await_worst_moment(cluster)
+        cluster.kill(0)
+    finally:
+        processes.end(load)
 
 
 def transfers(after: int, count: int) -> str:
@@ -55,7 +75,7 @@ def applied(cluster: Replicas) -> int:
     return max(cluster.metric(0, "shard_live_keys") - ACCOUNTS, 0)
 
 
-def start_without_late_index(cluster: Replicas) -> Figures:
+def start_without_late_index(cluster: Replicas, late_load: Callable[[], str]) -> Figures:
     began = time.monotonic()
     cluster.start(0)
     with ExitStack() as held:
@@ -69,7 +89,7 @@ def start_without_late_index(cluster: Replicas) -> Figures:
         figures = {"start s": time.monotonic() - began}
         if cluster.metric(0, "shard_index_late") == 0:
             return figures
-        figures["late events/s"] = drive(cluster, transfers(applied(cluster), LATE_TRANSFERS))["events/s"]
+        figures["late events/s"] = drive(cluster, late_load())["events/s"]
     released = time.monotonic()
     cluster.wait_until("the late index has come", lambda: cluster.metric(0, "shard_index_late") == 0)
     return figures | {"index s": time.monotonic() - released}

@@ -21,6 +21,8 @@ pub struct Grain {
     pub checkpoint_work: u32,
     /// A shard whose domains reach turns to runs at so many entities, so that its checkpoints stay short (G28).
     pub whole_entities: u32,
+    /// Its ring holds so many keys at most. A start reads each key that has not turned cold (G50).
+    pub hot_keys: u32,
     /// Bytes of a batch of history at most.
     pub history_bytes: u64,
     /// So many rows of history get an atlas, and so do a quarter as many cold keys (G45). A start leaves a run of
@@ -42,6 +44,7 @@ impl Grain {
         checkpoint_entities: 512 << 10,
         checkpoint_work: 4 << 20,
         whole_entities: 512 << 10,
+        hot_keys: 16 << 20,
         history_bytes: 512 << 20,
         atlas_entries: 96 << 20,
         hash_mask: u64::MAX,
@@ -50,10 +53,15 @@ impl Grain {
     /// So many pages fit the smallest segment. No record has more before version 9.
     pub(crate) const SMALL_RECORD_PAGES: u32 = 16;
 
-    /// Pages of a record in a log with such segments. A start lists all records, so they had better be large (G20).
+    /// Pages of a record in a log with such segments. Larger records make for larger leaves, and a smaller guide (G49).
     #[must_use]
     pub const fn record_pages_max(segment_bytes: u64) -> u32 {
         if segment_bytes >= 16 << 20 { 64 } else { Grain::SMALL_RECORD_PAGES }
+    }
+
+    /// A start leaves a run of changes bare that has so many rows (G46).
+    pub(crate) fn large_rows(&self) -> u64 {
+        self.atlas_entries.div_ceil(4)
     }
 
     /// Rows that one message gives another shard to sort, about (G37). Small pages make for many messages.

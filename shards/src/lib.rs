@@ -64,7 +64,7 @@ pub use job::Job;
 pub use late::LateIndex;
 pub use lsm::runs::{NewFilter, NotInOrder, PartRuns, RangeRead, Snapshot, Sorted, Unsorted};
 #[doc(hidden)]
-pub use lsm::runs::{ProbedRun, probe_run};
+pub use lsm::runs::{Places, ProbedRun, probe_run};
 pub use lsm::{MemoryPool, Scanned, StorageCounts, Store, disk};
 pub use name::Name;
 pub use parameters::PARAMETERS;

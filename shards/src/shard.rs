@@ -200,6 +200,9 @@ impl Shard {
     /// From now on it has these domains. They include all that the slots under way need (Z7).
     pub fn adopt(&mut self, domains: Arc<DomainRegistry>) {
         self.store.fit_domains(&domains);
+        if self.store.reaches {
+            self.warden.limit_hot_keys(&self.store.budget);
+        }
         if self.rules.domains.fuel_gauge().is_none() {
             self.timers.ask_again();
         }
@@ -249,6 +252,12 @@ impl Shard {
         if domains.meets_modules(&config.logic) {
             store.allow_large_states();
         }
+        let mut warden =
+            Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed);
+        // Modules may not be loaded yet, so it expects that they reach.
+        if store.reaches || domains.meets_modules(&config.logic) {
+            warden.limit_hot_keys(&config.budget);
+        }
         Shard {
             rules: Rules {
                 shard,
@@ -266,7 +275,7 @@ impl Shard {
             },
             parameters: Parameters::default(),
             logic: config.logic,
-            warden: Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed),
+            warden,
             slice: Slice::new(routing.shards),
             sources: Sources::default(),
             store,

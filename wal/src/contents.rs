@@ -17,16 +17,14 @@ use crate::operation::SegmentId;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contents {
     segment: SegmentId,
-    rows: Vec<u8>,
-    /// The header in the last row.
-    last: Header,
+    rows: Rows,
 }
 
 impl Contents {
     /// Without a record yet.
     #[must_use]
     pub fn new(segment: SegmentId) -> Contents {
-        Contents { segment, rows: Vec::new(), last: [0; RECORD_HEADER_BYTES] }
+        Contents { segment, rows: Rows::default() }
     }
 
     /// Whose they are.
@@ -37,44 +35,73 @@ impl Contents {
 
     /// Adds the next record of the segment.
     pub fn push(&mut self, identity: &LogIdentity, header: &RecordHeader) {
-        let header: Header = header.encode(identity);
-        for (word, above) in header.as_chunks().0.iter().zip(self.last.as_chunks().0) {
-            let mut difference: u64 = u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above);
-            while difference >= u64::from(MORE) {
-                self.rows.push(difference as u8 | MORE);
-                difference >>= 7;
-            }
-            self.rows.push(difference as u8);
-        }
-        self.last = header;
+        self.rows.push(identity, header);
     }
 
     /// The rows.
     #[must_use]
     pub fn payload(&self) -> &[u8] {
-        &self.rows
+        self.rows.bytes()
+    }
+}
+
+/// Headers as a payload has them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Rows {
+    bytes: Vec<u8>,
+    /// The header in the last row.
+    last: Header,
+}
+
+impl Default for Rows {
+    fn default() -> Rows {
+        Rows { bytes: Vec::new(), last: [0; RECORD_HEADER_BYTES] }
+    }
+}
+
+impl Rows {
+    pub(crate) fn push(&mut self, identity: &LogIdentity, header: &RecordHeader) {
+        let header: Header = header.encode(identity);
+        for (word, above) in header.as_chunks().0.iter().zip(self.last.as_chunks().0) {
+            let mut difference: u64 = u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above);
+            while difference >= u64::from(MORE) {
+                self.bytes.push(difference as u8 | MORE);
+                difference >>= 7;
+            }
+            self.bytes.push(difference as u8);
+        }
+        self.last = header;
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
     }
 }
 
 /// The headers in a payload. None unless they are a chain from the segment's beginning.
 #[must_use]
-pub fn headers_in(identity: &LogIdentity, segment: SegmentId, mut rows: &[u8]) -> Option<Vec<RecordHeader>> {
+pub fn headers_in(identity: &LogIdentity, segment: SegmentId, rows: &[u8]) -> Option<Vec<RecordHeader>> {
+    let headers = decode_rows(identity, rows)?;
+    let follows = |before: &RecordHeader, after: &RecordHeader| {
+        after.previous == before.checksum && after.offset == before.offset + before.record_bytes() as u64
+    };
+    let is_chain = headers.iter().all(|header| header.segment == segment)
+        && headers.first()?.offset.is_multiple_of(identity.segment_bytes)
+        && headers.windows(2).all(|pair| follows(&pair[0], &pair[1]));
+    is_chain.then_some(headers)
+}
+
+/// The header of each row, wherever it says that it lies.
+pub(crate) fn decode_rows(identity: &LogIdentity, mut rows: &[u8]) -> Option<Vec<RecordHeader>> {
     let mut headers: Vec<RecordHeader> = Vec::new();
     let mut raw: Header = [0; RECORD_HEADER_BYTES];
-    let mut offset: u64 = identity.start_of(segment);
     while !rows.is_empty() {
         for word in raw.as_chunks_mut().0 {
             *word = (u64::from_le_bytes(*word) ^ take_difference(&mut rows)?).to_le_bytes();
         }
-        let header: RecordHeader = RecordHeader::decode(identity, offset, &raw).ok()?;
-        let follows: bool = headers.last().is_none_or(|last| last.checksum == header.previous);
-        if !follows || header.segment != segment {
-            return None;
-        }
-        offset += header.record_bytes() as u64;
-        headers.push(header);
+        headers.push(RecordHeader::decode_listed(identity, &raw)?);
     }
-    (!headers.is_empty()).then_some(headers)
+    Some(headers)
 }
 
 fn take_difference(rows: &mut &[u8]) -> Option<u64> {

@@ -137,6 +137,13 @@ pub enum Entry {
         /// It has looked for nothing of a later slot.
         slot: Slot,
     },
+    /// From version 9: the payload lists the records of the segments `first .. next` of the same log (G48).
+    Volume {
+        /// The first of them.
+        first: SegmentId,
+        /// The one behind the last.
+        next: SegmentId,
+    },
 }
 
 /// The kind alone.
@@ -166,6 +173,8 @@ pub enum RecordKind {
     Contents,
     /// A memo for a replay.
     Memo,
+    /// A list of the records of several segments.
+    Volume,
 }
 
 /// Accepted-through: every slot up to `slot` is accepted here, the last under `ballot`. Compared in that order.
@@ -254,6 +263,7 @@ impl Entry {
             Entry::Table { .. } => RecordKind::Table,
             Entry::Contents { .. } => RecordKind::Contents,
             Entry::Memo { .. } => RecordKind::Memo,
+            Entry::Volume { .. } => RecordKind::Volume,
         }
     }
 
@@ -282,6 +292,7 @@ impl fmt::Display for RecordKind {
             RecordKind::Table => "table of cold keys",
             RecordKind::Contents => "segment's contents",
             RecordKind::Memo => "memo for a replay",
+            RecordKind::Volume => "volume of contents",
         })
     }
 }
@@ -412,6 +423,16 @@ impl RecordHeader {
         Ok(header)
     }
 
+    /// The same for a header that contents or a volume have, wherever it says that it lies.
+    pub(crate) fn decode_listed(
+        identity: &LogIdentity,
+        row: &[u8; RECORD_HEADER_BYTES],
+    ) -> Option<RecordHeader> {
+        let offset = RawHeader::ref_from_bytes(row).ok()?.offset.get();
+        // So the end of its segment is an offset, too.
+        (offset <= u64::MAX / 4).then(|| RecordHeader::decode(identity, offset, row).ok())?
+    }
+
     /// Checks the whole record that this header was decoded from: checksum, and a stripe's own hash.
     pub fn check(&self, identity: &LogIdentity, record: &[u8]) -> Result<(), RecordFault> {
         assert_eq!(record.len(), self.record_bytes(), "the whole record must be given");
@@ -447,6 +468,7 @@ impl RecordHeader {
             }
             Entry::Contents { segment } => (Hash::ZERO, ShardId(0), segment.0, 0),
             Entry::Memo { shard, slot } => (Hash::ZERO, shard, slot.0, 0),
+            Entry::Volume { first, next } => (Hash::ZERO, ShardId(0), first.0, next.0),
             Entry::Idle | Entry::Start => (Hash::ZERO, ShardId(0), 0, 0),
         };
         if self.digest != 0 {
@@ -500,6 +522,7 @@ impl RawHeader {
             }
             11 => Entry::Contents { segment: SegmentId(first.0) },
             12 => Entry::Memo { shard, slot: first },
+            13 => Entry::Volume { first: SegmentId(first.0), next: SegmentId(self.last.get()) },
             _ => return None,
         })
     }
@@ -663,6 +686,7 @@ fn kind_code(kind: RecordKind) -> u8 {
         RecordKind::Table => 10,
         RecordKind::Contents => 11,
         RecordKind::Memo => 12,
+        RecordKind::Volume => 13,
     }
 }
 

@@ -31,7 +31,7 @@ use crate::lsm::disk::Damage;
 use crate::lsm::export::{Export, Waits};
 use crate::lsm::runs::{PartRuns, Row, Total, sum_of};
 use crate::warden::{KeyNumbers, SavedKeys};
-use crate::{Budget, Shard};
+use crate::{Budget, Grain, Shard};
 
 /// One record of a part, its payload given apart. In this order: keys, entities, the head.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -371,6 +371,7 @@ impl Shard {
     pub fn handle_checkpoint_active(&mut self, head: &PartHead) {
         assert_eq!(head.shard, self.rules.shard, "the part of another shard");
         self.warden.confirm_saved(head.keys_from, head.keys_next);
+        self.store.entities.runs.note_active();
     }
 
     /// Begins a checkpoint of all that this shard has after the slot that was executed last, at that slot's stream
@@ -427,13 +428,14 @@ impl Shard {
         }
     }
 
-    /// The runs of a new replica's part, with ids above `id_floor`. It gets so many rows at most, from so many such
-    /// shards (G42).
+    /// The runs of a new replica's part, with ids above `id_floor`, for a log with such segments. It gets so many rows
+    /// at most, from so many such shards (G42).
     #[must_use]
-    pub fn runs_of_ordered(&self, id_floor: u64, rows_max: u64, shards: u16) -> PartRuns {
+    pub fn runs_of_ordered(&self, id_floor: u64, segment_bytes: u64, rows_max: u64, shards: u16) -> PartRuns {
         let runs = &self.store.entities.runs;
         let mut new = runs.new;
         new.last_id = id_floor;
+        new.grain.record_pages = Grain::record_pages_max(segment_bytes);
         new.tags_pages = self.logic.engine() >= EngineVersion::V9;
         PartRuns::new(runs.now().order, new, rows_max, shards)
     }

@@ -13,7 +13,7 @@ use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
-use crate::lsm::runs::{AtlasKind, NewFilter, Run, Snapshot, Total};
+use crate::lsm::runs::{AtlasKind, NewFilter, Places, Run, Snapshot, Total};
 use crate::warden::{KeysAt, KeysError, StoredTable, TableMaker};
 use crate::{PanicGuard, Shard, ShardConfig};
 
@@ -43,19 +43,19 @@ impl StoredRun {
     /// What `read` says; and inside, [`RestoreError`].
     pub fn read<E>(
         listed: ListedRun,
-        records: Vec<Place>,
+        records: Places,
         read: impl FnMut(Place) -> Result<Vec<u8>, E>,
     ) -> Result<Result<StoredRun, RestoreError>, E> {
         Ok(Run::restore(listed, records, read)?.map(StoredRun).map_err(RestoreError::Damage))
     }
 
-    /// The same without its filter and its fingerprints. An atlas comes whole.
+    /// The same with only its guide. An atlas comes whole.
     ///
     /// # Errors
     /// As [`StoredRun::read`].
     pub fn read_bare<E>(
         listed: ListedRun,
-        records: Vec<Place>,
+        records: Places,
         read: impl FnMut(Place) -> Result<Vec<u8>, E>,
     ) -> Result<Result<StoredRun, RestoreError>, E> {
         Ok(Run::restore_bare(listed, records, read)?.map(StoredRun).map_err(RestoreError::Damage))

@@ -11,6 +11,8 @@ pub(super) struct Done {
     changed: u64,
     /// Those that they have used, and that a start would not load (G31).
     unwarmed: u64,
+    /// The further reads that both take while runs are bare (G46).
+    late_reads: u64,
     held_work: u64,
     full_merges: u64,
 }
@@ -22,6 +24,7 @@ impl Done {
             loaded: counts.claimed_loads,
             changed: counts.newly_changed,
             unwarmed: counts.unwarmed,
+            late_reads: counts.late_reads,
             held_work: counts.held_work,
             full_merges: entities.runs.merged[1],
         }
@@ -32,6 +35,7 @@ impl Done {
             loaded: self.loaded - before.loaded,
             changed: self.changed - before.changed,
             unwarmed: self.unwarmed - before.unwarmed,
+            late_reads: self.late_reads - before.late_reads,
             held_work: self.held_work - before.held_work,
             full_merges: self.full_merges - before.full_merges,
         }
@@ -40,8 +44,8 @@ impl Done {
     /// How long a replay of this would take, in hundredths of what asks for a checkpoint.
     pub(super) fn replay_hundredths(self, grain: &Grain, reaches: bool) -> u64 {
         let reads = match reaches {
-            true => HELD_READ_WEIGHT * self.loaded.max(self.unwarmed),
-            false => self.loaded.max(self.changed),
+            true => HELD_READ_WEIGHT * (self.loaded.max(self.unwarmed) + self.late_reads),
+            false => (self.loaded + self.late_reads).max(self.changed),
         };
         let of_reads = 100 * reads / u64::from(grain.checkpoint_entities);
         of_reads.max(100 * self.held_work / u64::from(grain.checkpoint_work))

@@ -122,7 +122,7 @@ impl Turns {
                 turn.late += 1;
             }
         }
-        entities.cache.counts.claimed_loads += (entities.cache.wanted.len() - loads) as u64;
+        entities.claim_loads(entities.cache.wanted.len() - loads);
         turn.held = turn.rows.len() as u32;
         self.turns[id.0 as usize] = turn;
     }

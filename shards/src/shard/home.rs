@@ -363,7 +363,7 @@ impl Home {
         counters.events_hosted += (visit.events_run() - events_before) as u64;
         // An event that creates an entity ends the load that a hint began for it, so fewer may be wanted now.
         let new_loads = entities.cache.wanted.len().saturating_sub(loads_before);
-        entities.cache.counts.claimed_loads += new_loads as u64;
+        entities.claim_loads(new_loads);
         window.work_of(slot).entities_change += entities.present() as i64 - entities_before as i64;
         if visit.has_run() {
             let visit = self.visits.remove(at);

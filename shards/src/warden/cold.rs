@@ -264,7 +264,7 @@ impl Warden {
             return true;
         }
         // A look-up may ask every table, and the oldest and the newest are partly empty. So there are about a dozen.
-        let (is_open, ring) = (open.is_some(), self.ring.len() as u64);
+        let (is_open, ring) = (open.is_some(), self.hot_keys());
         let size: u64 = (2 * ring)
             .max(number.saturating_sub(self.live) / 2)
             .min(self.capacity / 12)

@@ -76,6 +76,8 @@ pub struct Warden {
     ring: Vec<[u64; ENTRY_WORDS]>,
     /// By ring position, of the entries that are decided.
     checks: Vec<Check>,
+    /// Older keys turn cold, although the ring may have room for them (G50).
+    hot_max: u64,
     sum: KeySum,
     index: Index,
     hasher: RandomState,
@@ -179,6 +181,7 @@ impl Warden {
         Warden {
             ring: vec![[0; ENTRY_WORDS]; entries],
             checks: vec![0; entries],
+            hot_max: u64::MAX,
             sum: KeySum::default(),
             index: Index::new(positions),
             hasher: RandomState::with_seeds(seed, !seed, seed.rotate_left(32), 0x57),
@@ -232,6 +235,19 @@ impl Warden {
             (self.ring, self.index) = (vec![[0; ENTRY_WORDS]; entries], Index::new(entries as u32));
             self.checks = vec![0; entries];
         }
+    }
+
+    /// From now on its next start is to be short, whatever its budget is (G50). Whoever gives all memory may have no
+    /// disk.
+    pub(crate) fn limit_hot_keys(&mut self, budget: &Budget) {
+        if budget.keys < Budget::ALL.keys || budget.entities < Budget::ALL.entities {
+            self.hot_max = budget.grain.hot_keys.into();
+        }
+    }
+
+    /// So many keys stay in the ring.
+    fn hot_keys(&self) -> u64 {
+        self.hot_max.min(self.ring.len() as u64)
     }
 
     /// A list of stream time `now` names this TTL. What has expired by then stays expired (V12).

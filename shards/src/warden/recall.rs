@@ -157,7 +157,7 @@ impl Warden {
         let ring = self.ring.len() as u64;
         let new: u64 = u64::from(events).min(self.capacity - self.live_keys());
         assert!(new <= ring, "a stripe of {events} events, and a ring of {ring} keys");
-        let end: u64 = (self.next + new).saturating_sub(ring);
+        let end: u64 = (self.next + new).saturating_sub(self.hot_keys().max(new));
         let held = self.held.iter().map(|held| held.lowest).filter(|_| !canary::armed(Canary::HeldKeyCooled));
         let held: u64 = held.min().unwrap_or(u64::MAX);
         // What has expired goes one entry at a time, as keys are admitted.
@@ -302,6 +302,32 @@ mod tests {
 
     use super::*;
     use crate::lsm::disk::Place;
+    use crate::warden::Look;
+    use crate::{Budget, Grain};
+
+    #[test]
+    fn g50_keys_turn_cold_beside_a_large_ring_and_a_start_takes_them_up_so() {
+        let budget = Budget { keys: 100_000, grain: Grain { hot_keys: 100, ..Grain::USUAL }, ..Budget::ALL };
+        for (budget, cold) in [(budget, 910), (Budget { keys: u32::MAX, ..budget }, 0)] {
+            let mut warden = Warden::within(&budget, 50_000, 1000, 1);
+            warden.limit_hot_keys(&budget);
+            assert_eq!([100, 101].map(|keys| warden.restores_cold(keys)), [false, cold > 0]);
+            warden.begin(Slot(1), StreamTime(1));
+            for key in (0..1000).map(EventKey) {
+                let hash = warden.hash(key);
+                let Look::Absent(vacancy) = warden.look(hash, key, 0) else { panic!("{key} is new") };
+                warden.admit(vacancy, hash, key, 0, StreamTime(9), 0).unwrap();
+            }
+            warden.handle_stored(KeysAt {
+                first: 0,
+                next: 1000,
+                place: Place { log: 0, offset: 0, bytes: 1 },
+            });
+            while warden.make_room(10) != Preparing::Ready {}
+            assert_eq!(warden.cold_keys(), cold);
+            warden.check_invariants();
+        }
+    }
 
     #[test]
     fn g7_a_large_stripe_begins_its_reads_early_reads_each_record_once_and_finds_all_its_keys() {

@@ -300,7 +300,7 @@ impl Warden {
 
     /// Whether the keys of a checkpoint, which end below `next`, are too many for the ring. Then all begin as cold.
     pub(crate) fn restores_cold(&self, next: u64) -> bool {
-        next - self.live > self.ring.len() as u64
+        next - self.live > self.hot_keys()
     }
 
     /// Takes up keys of a checkpoint, in order of arrival: those below `next` that are not here yet.

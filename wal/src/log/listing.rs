@@ -1,18 +1,20 @@
 //! A log lists the records of each segment, and appends that list when the segment is finished (G20).
 //!
 //! Nobody waits for contents, and no space is promised for them. A start scans a segment that has none, and hands the
-//! list to the log again.
+//! list to the log again. The same holds for volumes (G48).
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use super::group::Pending;
 use super::{Log, LogSpace};
 use crate::block::BlockBuffer;
-use crate::contents::Contents;
+use crate::contents::{Contents, headers_in};
 use crate::header::{Entry, LogIdentity, RecordHeader, RecordLocation};
 use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 use crate::operation::SegmentId;
+use crate::volume;
 
 /// The contents that a log has not appended yet.
 #[derive(Debug)]
@@ -21,19 +23,51 @@ pub(super) struct Listing {
     unwritten: VecDeque<Contents>,
     /// Where those of the other segments lie.
     written: BTreeMap<SegmentId, RecordLocation>,
+    /// What a volume is to have of each of those segments, until all its segments are here.
+    unbound: BTreeMap<SegmentId, Vec<RecordHeader>>,
+    volumes: VecDeque<Volume>,
     /// One record of contents is not durable yet. The next waits, so that many of them do not take the disk at once.
     pub(super) is_under_way: bool,
 }
 
+/// A volume that the log has not appended yet.
+#[derive(Debug)]
+struct Volume {
+    segments: Range<SegmentId>,
+    payload: Vec<u8>,
+}
+
 impl Listing {
     pub(super) fn new(
-        unwritten: impl IntoIterator<Item = Contents>,
+        identity: &LogIdentity,
+        unwritten: Vec<Contents>,
         written: Vec<(SegmentId, RecordLocation)>,
+        unbound: Vec<Vec<RecordHeader>>,
     ) -> Listing {
-        Listing {
-            unwritten: unwritten.into_iter().collect(),
+        let mut listing = Listing {
+            unwritten: unwritten.into(),
             written: written.into_iter().collect(),
+            unbound: BTreeMap::new(),
+            volumes: VecDeque::new(),
             is_under_way: false,
+        };
+        for headers in unbound {
+            listing.bind(identity, headers);
+        }
+        listing
+    }
+
+    /// Takes the abridged headers of one segment. They may complete a volume.
+    fn bind(&mut self, identity: &LogIdentity, headers: Vec<RecordHeader>) {
+        let segments = volume::segments_beside(identity, headers[0].segment);
+        self.unbound.insert(headers[0].segment, headers);
+        let bound = self.unbound.range(segments.clone());
+        if bound.clone().count() as u64 == segments.end.0 - segments.start.0 {
+            let payload = volume::encode(identity, bound.flat_map(|(_, headers)| headers));
+            self.unbound.retain(|segment, _| !segments.contains(segment));
+            if payload.len() <= PAYLOAD_BYTES_MAX.min(identity.segment_bytes as usize - BLOCK_BYTES) {
+                self.volumes.push_back(Volume { segments, payload });
+            }
         }
     }
 
@@ -53,6 +87,8 @@ impl Listing {
     /// The segments below `first` are given up.
     pub(super) fn release(&mut self, first: SegmentId) {
         self.written = self.written.split_off(&first);
+        self.unbound = self.unbound.split_off(&first);
+        self.volumes.retain(|volume| volume.segments.start >= first);
         while self.unwritten.pop_front_if(|contents| contents.segment() < first).is_some() {}
     }
 }
@@ -104,33 +140,53 @@ impl Log {
         let is_finished =
             |due: &&Contents| self.durable_through > self.identity.start_of(due.segment().next());
         let Some(due) = listing.unwritten.front().filter(is_finished) else { return };
-        let (segment, payload): (SegmentId, &[u8]) = (due.segment(), due.payload());
-        let fits_record: bool = payload.len() <= PAYLOAD_BYTES_MAX;
+        let segment = due.segment();
+        let fits_record = due.payload().len() <= PAYLOAD_BYTES_MAX;
+        if fits_record && !self.has_room_for_list(due.payload(), spare_bytes) {
+            return;
+        }
+        let listing = self.listing.as_mut().expect("it has contents");
+        let due = listing.unwritten.pop_front().expect("they are due");
         if fits_record {
-            let bytes: usize = BlockBuffer::record_bytes(payload.len());
-            let offset: u64 = self.place(bytes as u64);
-            let end: u64 = offset + bytes as u64;
-            if self.space_for(bytes) != LogSpace::Prepared || end - self.planned_through > spare_bytes {
-                return;
+            let headers = headers_in(&self.identity, segment, due.payload());
+            if let Some(headers) = headers.and_then(|headers| volume::abridge(headers.into_iter())) {
+                listing.bind(&self.identity, headers);
             }
-            let mut buffer: BlockBuffer = BlockBuffer::for_record(payload.len());
-            buffer.extend_from_slice(payload);
-            let (sequence, entry) = (self.last_sequence, Entry::Contents { segment });
-            self.queue.push_back(Pending {
-                sequence,
-                entry,
-                copy: 0,
-                packed: false,
-                buffer,
-                offset,
-                enclosed: Vec::new(),
-            });
-            self.planned_through = end;
-            self.request_flush();
+            self.append_list(Entry::Contents { segment }, due.payload());
         }
-        if let Some(listing) = &mut self.listing {
-            listing.unwritten.pop_front();
-            listing.is_under_way = fits_record;
+    }
+
+    /// The same for a volume, from version 9 on. Only a log of runs has any, and nobody was promised its space.
+    pub fn append_volume(&mut self) {
+        let Some(listing) = self.listing.as_ref().filter(|listing| !listing.is_under_way) else { return };
+        if listing.volumes.front().is_some_and(|due| self.has_room_for_list(&due.payload, u64::MAX))
+            && let Some(Volume { segments, payload }) =
+                self.listing.as_mut().and_then(|it| it.volumes.pop_front())
+        {
+            self.append_list(Entry::Volume { first: segments.start, next: segments.end }, &payload);
         }
+    }
+
+    fn has_room_for_list(&self, payload: &[u8], spare_bytes: u64) -> bool {
+        let bytes = BlockBuffer::record_bytes(payload.len());
+        let end = self.place(bytes as u64) + bytes as u64;
+        self.space_for(bytes) == LogSpace::Prepared && end - self.planned_through <= spare_bytes
+    }
+
+    fn append_list(&mut self, entry: Entry, payload: &[u8]) {
+        let bytes = BlockBuffer::record_bytes(payload.len()) as u64;
+        let offset = self.place(bytes);
+        self.queue.push_back(Pending {
+            sequence: self.last_sequence,
+            entry,
+            copy: 0,
+            packed: false,
+            buffer: crate::salvage::copy(payload),
+            offset,
+            enclosed: Vec::new(),
+        });
+        self.planned_through = offset + bytes;
+        self.request_flush();
+        self.listing.as_mut().expect("it lists its records").is_under_way = true;
     }
 }

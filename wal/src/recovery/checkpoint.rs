@@ -34,12 +34,53 @@ pub struct RecoveredPart {
     /// Keys that cover `keys_from .. keys_next` of the head, in order. They may overlap, and reach beyond on both
     /// sides.
     pub keys: Vec<KeysRecord>,
-    /// Its runs, the oldest first, and where the records of each lie.
-    pub runs: Vec<(ListedRun, Vec<RecordLocation>)>,
+    /// Its runs, the oldest first.
+    pub runs: Vec<RecoveredRun>,
     /// Tables of cold keys of which every piece is here, by their first key.
     pub tables: Vec<RecoveredTable>,
     /// The memos that may be about later slots (G47).
     pub memos: Vec<RecordLocation>,
+}
+
+/// A run of a part.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecoveredRun {
+    /// What the part's head says of it.
+    pub listed: ListedRun,
+    /// Where its records lie, in their order.
+    pub extents: Vec<Extent>,
+}
+
+/// Equally long records that follow each other in a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Extent {
+    /// Where the first one lies.
+    pub first: RecordLocation,
+    /// How many there are.
+    pub records: u64,
+}
+
+impl Extent {
+    /// Where the record with this number among them lies.
+    #[must_use]
+    pub fn location(&self, number: u64) -> RecordLocation {
+        RecordLocation { offset: self.first.offset + number * u64::from(self.first.bytes), ..self.first }
+    }
+}
+
+impl RecoveredRun {
+    /// Where each of its records lies.
+    pub fn locations(&self) -> impl DoubleEndedIterator<Item = RecordLocation> {
+        self.extents.iter().flat_map(|extent| (0..extent.records).map(|number| extent.location(number)))
+    }
+
+    /// Its next record lies there, behind so many that a volume has omitted.
+    fn push(&mut self, location: RecordLocation, omitted: u64) {
+        match self.extents.last_mut().filter(|last| last.location(last.records + omitted) == location) {
+            Some(last) => last.records += omitted + 1,
+            None => self.extents.push(Extent { first: location, records: 1 }),
+        }
+    }
 }
 
 /// A table of cold keys.
@@ -154,29 +195,28 @@ fn entities_of(
 }
 
 /// The runs that a head's record lists.
-fn runs_of(
-    scans: &[LogScan],
-    named_at: &ScannedRecord,
-    losses: &mut Vec<Loss>,
-) -> Vec<(ListedRun, Vec<RecordLocation>)> {
+fn runs_of(scans: &[LogScan], named_at: &ScannedRecord, losses: &mut Vec<Loss>) -> Vec<RecoveredRun> {
     let Ok((head, listed)) = ListedRun::behind_head(&named_at.payload) else {
         unreachable!("it was read before")
     };
-    let mut runs: Vec<(ListedRun, Vec<RecordLocation>)> =
-        listed.into_iter().map(|run| (run, Vec::new())).collect();
-    let mut by_id: BTreeMap<u64, &mut Vec<RecordLocation>> =
-        runs.iter_mut().map(|(listed, records)| (listed.id, records)).collect();
+    let mut runs: Vec<RecoveredRun> =
+        listed.into_iter().map(|listed| RecoveredRun { listed, extents: Vec::new() }).collect();
+    // Each run with the number of its next record.
+    let mut by_id: BTreeMap<u64, (&mut RecoveredRun, u64)> =
+        runs.iter_mut().map(|run| (run.listed.id, (run, 0))).collect();
     for record in scans.iter().flat_map(|scan| &scan.records) {
         if let Entry::Run { shard, run, number } = record.header.entry
             && shard == head.shard
-            && let Some(records) = by_id.get_mut(&run)
-            && number == records.len() as u64
+            && let Some((run, next)) = by_id.get_mut(&run)
+            && number == *next + record.omitted
         {
-            records.push(record.location);
+            run.push(record.location, record.omitted);
+            *next = number + 1;
         }
     }
-    if let Some((_, records)) = runs.iter().find(|(run, records)| records.len() != run.records as usize) {
-        let (number, named_at) = (records.len() as u64, named_at.location);
+    let found = |run: &RecoveredRun| run.extents.iter().map(|extent| extent.records).sum::<u64>();
+    if let Some(run) = runs.iter().find(|run| found(run) != u64::from(run.listed.records)) {
+        let (number, named_at) = (found(run), named_at.location);
         losses.push(Loss::Entities { slot: head.slot, shard: head.shard, number, named_at });
     }
     runs

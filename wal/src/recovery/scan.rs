@@ -60,8 +60,10 @@ pub struct LogScan {
     pub(super) spoiled: Vec<(usize, u64)>,
     /// It was read as a start reads it: by contents, where it has them (G20).
     pub skims: bool,
-    /// The segments of which only the contents were read, ascending.
+    /// The segments of which only the contents were read, or a volume, ascending.
     pub skipped: Vec<SegmentId>,
+    /// The first segment of each of those volumes (G48).
+    pub volumes: Vec<SegmentId>,
 }
 
 /// A whole record.
@@ -75,6 +77,16 @@ pub struct ScannedRecord {
     pub payload: Box<[u8]>,
     /// The stripes that an accept encloses (L12).
     pub enclosed: Box<[assize_wire::StripeId]>,
+    /// So many like records of its run lie right before it, and a volume has left them out (G48).
+    pub omitted: u64,
+}
+
+impl ScannedRecord {
+    /// One of which only the header is kept.
+    pub(super) fn of_header(identity: &LogIdentity, header: RecordHeader) -> ScannedRecord {
+        let location = identity.location(header.offset, header.record_bytes() as u32);
+        ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default(), omitted: 0 }
+    }
 }
 
 impl LogScan {
@@ -115,6 +127,7 @@ impl LogScan {
     }
 
     pub(super) fn summary(&self) -> RecoveredLog {
+        let unlisted = self.unlisted();
         RecoveredLog {
             log: self.identity.log,
             decision: self.decision(),
@@ -125,7 +138,8 @@ impl LogScan {
             prepared_end: self.prepared_end,
             free: self.found.iter().copied().filter(|found| *found < self.first_segment).collect(),
             previous: self.previous(),
-            unlisted: self.unlisted(),
+            unbound: self.unbound(&unlisted),
+            unlisted,
             listed: self
                 .records
                 .iter()
@@ -135,7 +149,7 @@ impl LogScan {
                 })
                 .collect(),
             segments_skipped: self.skipped.len() as u64,
-            records: self.records.len() as u64,
+            records: self.records.iter().map(|record| 1 + record.omitted).sum(),
             twins_damaged: self.twins_damaged,
         }
     }
@@ -156,6 +170,7 @@ impl LogScan {
             previous: Vec::new(),
             unlisted: Vec::new(),
             listed: Vec::new(),
+            unbound: Vec::new(),
             ..self.summary()
         }
     }
@@ -212,6 +227,7 @@ pub(super) fn scan(
         spoiled: Vec::new(),
         skims,
         skipped: Vec::new(),
+        volumes: Vec::new(),
     };
     if skims {
         scanner.skim(&mut scan, &sizes);
@@ -452,9 +468,7 @@ impl Scanner<'_> {
     fn damaged_memo(&self, header: RecordHeader, fault: RecordFault) -> Readable {
         let incarnation = self.cut.map_or(Incarnation(0), |cut| cut.incarnation).min(header.incarnation);
         let header = RecordHeader { incarnation, mark: Mark::default(), durable_through: 0, ..header };
-        let location = self.window.identity.location(header.offset, header.record_bytes() as u32);
-        let record = ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default() };
-        Readable { record, corrected: Some(fault) }
+        Readable { record: ScannedRecord::of_header(&self.window.identity, header), corrected: Some(fault) }
     }
 
     fn record_with(&mut self, header: RecordHeader) -> Result<Readable, RecordFault> {
@@ -480,8 +494,7 @@ impl Scanner<'_> {
             }
         };
         let payload = if keeps_payload(&header.entry) { Box::from(payload) } else { Box::default() };
-        let record =
-            ScannedRecord { header, location: identity.location(offset, bytes as u32), payload, enclosed };
+        let record = ScannedRecord { payload, enclosed, ..ScannedRecord::of_header(&identity, header) };
         Ok(Readable { record, corrected: fault })
     }
 

@@ -4,27 +4,28 @@
 //! 1. The cut's segment has no contents yet, and is scanned. It holds the contents of the segment before it.
 //! 2. Those list every record of that segment, and so the contents of the next older one.
 //! 3. A segment whose contents are missing or damaged is scanned, and the walk goes on.
+//! 4. Where the walk has met a volume that ends with the next segment, it reads that in place of contents (G48).
 //!
 //! Everything below the cut was durable and whole once. The scrubber finds what has decayed there since (G19).
 
-use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use assize_wire::Incarnation;
 
 use super::scan::{LogScan, ScannedRecord, Scanner, keeps_payload};
-use crate::contents::{Contents, headers_in};
+use crate::contents::{Contents, decode_rows, headers_in};
 use crate::follow::read_record;
-use crate::header::{Entry, LogIdentity, RecordHeader, RecordLocation};
+use crate::header::{Entry, LogIdentity, RecordHeader};
 use crate::log::LogEnd;
 use crate::operation::SegmentId;
+use crate::volume::{self, headers_in_volume};
 
-/// The rows of a segment's contents, as they were read or as a scan has made them.
+/// The records of some segments: as contents or a volume list them, or as a scan has found them.
 struct Listed {
-    segment: SegmentId,
     rows: Vec<u8>,
-    records: usize,
+    headers: Vec<RecordHeader>,
 }
 
 impl Scanner<'_> {
@@ -32,69 +33,82 @@ impl Scanner<'_> {
     /// `sizes` are the segments that are there.
     pub(super) fn skim(&mut self, scan: &mut LogScan, sizes: &[(SegmentId, u64)]) {
         let identity: LogIdentity = scan.identity;
-        let listed: Vec<Listed> = self.list_below_cut(scan, sizes);
-        scan.records.reserve(listed.iter().map(|listed| listed.records).sum());
         let mut incarnation: Incarnation = Incarnation(0);
-        for Listed { segment, rows, .. } in listed.into_iter().rev() {
-            let Some(headers) = headers_in(&identity, segment, &rows) else { return };
+        for rows in self.list_below_cut(scan, sizes).into_iter().rev() {
+            let headers = decode_rows(&identity, &rows).filter(|headers| !headers.is_empty());
+            let Some(headers) = headers else { return };
             for header in headers {
                 // The twin of an accept needs the scan's care (P2).
                 let is_plain: bool = header.entry.copies() == 1 && header.incarnation >= incarnation;
-                if !is_plain || header.previous != scan.end.checksum {
+                let last = scan.records.last();
+                let omitted =
+                    last.and_then(|last| volume::records_between(&last.header, &header)).unwrap_or(0);
+                if !is_plain || omitted == 0 && header.previous != scan.end.checksum {
                     return;
                 }
                 let Some(record) = self.record_of(header) else { return };
                 let offset: u64 = header.offset + u64::from(record.location.bytes);
                 (scan.end, incarnation) = (LogEnd { offset, checksum: header.checksum }, header.incarnation);
-                scan.records.push(record);
+                scan.records.push(ScannedRecord { omitted, ..record });
             }
         }
     }
 
-    /// Every segment with records below the cut, the newest first.
-    fn list_below_cut(&mut self, scan: &mut LogScan, sizes: &[(SegmentId, u64)]) -> Vec<Listed> {
+    /// The rows of all segments with records below the cut, the newest first. Their headers would take more memory.
+    fn list_below_cut(&mut self, scan: &mut LogScan, sizes: &[(SegmentId, u64)]) -> Vec<Vec<u8>> {
         let (identity, cut): (LogIdentity, u64) = (scan.identity, scan.cut.map_or(0, |cut| cut.offset));
-        let mut places: BTreeMap<SegmentId, Vec<RecordLocation>> = BTreeMap::new();
-        let mut listed: Vec<Listed> = Vec::new();
-        for segment in (scan.first_segment.0..cut.div_ceil(identity.segment_bytes)).rev().map(SegmentId) {
-            // A file that is gone or too short is a loss, whatever its contents say.
-            let is_there: bool = sizes.binary_search(&(segment, identity.segment_bytes)).is_ok();
-            let mut candidates = places.remove(&segment).into_iter().flatten().filter(|_| is_there);
-            let (rows, headers) = match candidates.find_map(|place| self.read_contents(segment, place)) {
-                Some(read) => {
-                    scan.skipped.push(segment);
-                    read
-                }
-                None => self.scan_segment(segment, cut),
-            };
-            for header in &headers {
-                if let Entry::Contents { segment: of } = header.entry {
-                    places
-                        .entry(of)
-                        .or_default()
-                        .push(identity.location(header.offset, header.record_bytes() as u32));
+        // A file that is gone or too short is a loss, whatever its contents say.
+        let is_kept = |segment: u64| {
+            segment >= scan.first_segment.0
+                && sizes.binary_search(&(SegmentId(segment), identity.segment_bytes)).is_ok()
+        };
+        // Records of contents and volumes, by the segment behind the last one that they list.
+        let mut lists: BTreeMap<SegmentId, Vec<RecordHeader>> = BTreeMap::new();
+        let mut all_rows = Vec::new();
+        let mut records = 0;
+        let mut end = SegmentId(cut.div_ceil(identity.segment_bytes));
+        while end > scan.first_segment {
+            let mut candidates = lists.remove(&end).unwrap_or_default();
+            candidates.sort_by_key(|list| !matches!(list.entry, Entry::Volume { .. }));
+            let read = candidates.into_iter().find_map(|list| {
+                let segments = segments_listed_by(list.entry)?;
+                (segments.start.0..end.0).all(is_kept).then_some(())?;
+                Some((segments.start, self.read_list(list, segments)?))
+            });
+            let first = read.as_ref().map_or(SegmentId(end.0 - 1), |(first, _)| *first);
+            scan.skipped.extend((first.0..end.0).rev().map(SegmentId).filter(|_| read.is_some()));
+            scan.volumes.extend((first.next() < end).then_some(first));
+            let Listed { rows, headers } = read.map_or_else(|| self.scan_segment(first, cut), |(_, it)| it);
+            records += headers.len();
+            for header in headers {
+                if let Some(segments) = segments_listed_by(header.entry) {
+                    lists.entry(segments.end).or_default().push(header);
                 }
             }
-            listed.push(Listed { segment, rows, records: headers.len() });
+            all_rows.push(rows);
+            end = first;
         }
         scan.skipped.reverse();
-        listed
+        scan.volumes.reverse();
+        scan.records.reserve(records);
+        all_rows
     }
 
-    fn read_contents(
-        &mut self,
-        segment: SegmentId,
-        place: RecordLocation,
-    ) -> Option<(Vec<u8>, Vec<RecordHeader>)> {
+    /// Reads the contents or the volume with this header.
+    fn read_list(&mut self, list: RecordHeader, segments: Range<SegmentId>) -> Option<Listed> {
         let identity: LogIdentity = self.window.identity;
+        let place = identity.location(list.offset, list.record_bytes() as u32);
         let record = read_record(self.reader, identity, place).ok()?;
         let rows: &[u8] = record.buffer.payload();
-        let is_it: bool = record.header.entry == Entry::Contents { segment };
-        Some((rows.to_vec(), headers_in(&identity, segment, rows).filter(|_| is_it)?))
+        let headers = match list.entry {
+            Entry::Contents { segment } => headers_in(&identity, segment, rows),
+            _ => headers_in_volume(&identity, segments, rows),
+        };
+        Some(Listed { rows: rows.to_vec(), headers: headers.filter(|_| record.header.entry == list.entry)? })
     }
 
     /// The chain of whole records from the segment's beginning, below the cut.
-    fn scan_segment(&mut self, segment: SegmentId, cut: u64) -> (Vec<u8>, Vec<RecordHeader>) {
+    fn scan_segment(&mut self, segment: SegmentId, cut: u64) -> Listed {
         let identity: LogIdentity = self.window.identity;
         let (mut offset, end): (u64, u64) =
             (identity.start_of(segment), identity.start_of(segment.next()).min(cut));
@@ -109,7 +123,7 @@ impl Scanner<'_> {
             contents.push(&identity, &header);
             headers.push(header);
         }
-        (contents.payload().to_vec(), headers)
+        Listed { rows: contents.payload().to_vec(), headers }
     }
 
     /// The record as a scan gives it. None if it has a payload that recovery needs, and is not whole.
@@ -117,9 +131,16 @@ impl Scanner<'_> {
         if keeps_payload(&header.entry) {
             return self.whole_record(header.offset).ok().filter(|record| record.header == header);
         }
-        let location: RecordLocation =
-            self.window.identity.location(header.offset, header.record_bytes() as u32);
-        Some(ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default() })
+        Some(ScannedRecord::of_header(&self.window.identity, header))
+    }
+}
+
+/// None unless it is of contents or of a volume.
+fn segments_listed_by(entry: Entry) -> Option<Range<SegmentId>> {
+    match entry {
+        Entry::Contents { segment } => Some(segment..SegmentId(segment.0.checked_add(1)?)),
+        Entry::Volume { first, next } => Some(first..next),
+        _ => None,
     }
 }
 
@@ -145,5 +166,26 @@ impl LogScan {
             }
         }
         unlisted
+    }
+
+    /// What volumes are to have of the segments that have contents and no volume. The others are `unlisted`.
+    pub(super) fn unbound(&self, unlisted: &[Contents]) -> Vec<Vec<RecordHeader>> {
+        let Some(cut) = self.cut.filter(|_| self.skims) else { return Vec::new() };
+        let above = self.records.iter().rev().take_while(|record| record.header.offset >= cut.offset);
+        let volumes_above: Vec<Entry> = above
+            .map(|record| record.header.entry)
+            .filter(|entry| matches!(entry, Entry::Volume { .. }))
+            .collect();
+        let is_unbound = |records: &&[ScannedRecord]| {
+            let segment = records[0].header.segment;
+            let Range { start: first, end: next } = volume::segments_beside(&self.identity, segment);
+            self.volumes.binary_search(&first).is_err()
+                && !volumes_above.contains(&Entry::Volume { first, next })
+                && unlisted.binary_search_by_key(&segment, Contents::segment).is_err()
+        };
+        let segments = self.records.chunk_by(|one, next| one.header.segment == next.header.segment);
+        let abridged =
+            |records: &[ScannedRecord]| volume::abridge(records.iter().map(|record| record.header));
+        segments.filter(is_unbound).filter_map(abridged).collect()
     }
 }

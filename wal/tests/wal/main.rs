@@ -19,4 +19,5 @@ mod peers;
 mod rules;
 mod scrub;
 mod segments;
+mod volumes;
 mod wrong_bit;

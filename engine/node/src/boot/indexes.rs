@@ -3,32 +3,30 @@
 use alloc::vec::Vec;
 
 use assize_shards::disk::Place;
-use assize_shards::{RestoreError, StoredRun, StoredTable};
-use assize_wal::recovery::RecoveredTable;
+use assize_shards::{Places, RestoreError, StoredRun, StoredTable};
+use assize_wal::recovery::{RecoveredRun, RecoveredTable};
 use assize_wal::{BlockBuffer, LogIdentity, RecordLocation, SegmentReader};
-use assize_wire::checkpoint::ListedRun;
 
 use super::ahead::ReadAhead;
 use super::reader::{ReadError, checked, record};
 use crate::storage::{location_of, place_of};
 
-/// A run of a checkpoint, and where its records lie.
-pub(super) type RunAt = (ListedRun, Vec<RecordLocation>);
-
 /// The disk may fail, and what it gives may be no summary.
 pub(super) type ReadRun = Result<Result<StoredRun, RestoreError>, ReadError>;
 
-pub(super) fn whole_run(reader: &mut dyn SegmentReader, identity: LogIdentity, run: &RunAt) -> ReadRun {
-    let (listed, records) = run;
-    let mut stretch = Stretch::new(reader, identity, records.last());
+pub(super) fn whole_run(
+    reader: &mut dyn SegmentReader,
+    identity: LogIdentity,
+    run: &RecoveredRun,
+) -> ReadRun {
+    let mut stretch = Stretch::new(reader, identity, run.locations().next_back().as_ref());
     let read = |place: Place| stretch.payload(location_of(&identity, place));
-    StoredRun::read(*listed, places_of(&identity, records), read)
+    StoredRun::read(run.listed, places_of(&identity, run), read)
 }
 
-pub(super) fn bare_run(reader: &mut dyn SegmentReader, identity: LogIdentity, run: &RunAt) -> ReadRun {
-    let (listed, records) = run;
+pub(super) fn bare_run(reader: &mut dyn SegmentReader, identity: LogIdentity, run: &RecoveredRun) -> ReadRun {
     let read = |place: Place| Ok(record(reader, identity, location_of(&identity, place))?.payload().to_vec());
-    StoredRun::read_bare(*listed, places_of(&identity, records), read)
+    StoredRun::read_bare(run.listed, places_of(&identity, run), read)
 }
 
 pub(super) fn whole_table(
@@ -49,8 +47,12 @@ pub(super) fn bare_table(
     StoredTable::read_bare(table.pieces.len(), read)
 }
 
-fn places_of(identity: &LogIdentity, records: &[RecordLocation]) -> Vec<Place> {
-    records.iter().map(|location| place_of(identity, *location)).collect()
+fn places_of(identity: &LogIdentity, run: &RecoveredRun) -> Places {
+    let mut places = Places::default();
+    for extent in &run.extents {
+        places.push(place_of(identity, extent.first), extent.records as usize);
+    }
+    places
 }
 
 /// Reads records that mostly follow each other in a log.

@@ -5,12 +5,12 @@ use alloc::vec::Vec;
 
 use assize_shards::disk::{Damage, Place};
 use assize_shards::{LateIndex, Snapshot, StoredRun, StoredTable, TableMaker};
-use assize_wal::recovery::{KeysRecord, RecoveredTable};
+use assize_wal::recovery::{KeysRecord, RecoveredRun, RecoveredTable};
 use assize_wal::{LogIdentity, RecordLocation, SegmentReader};
 use assize_wire::ShardId;
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
 
-use super::indexes::{RunAt, Stretch, whole_run, whole_table};
+use super::indexes::{Stretch, whole_run, whole_table};
 use super::loaders::{Loaders, load_each};
 use super::reader::ReadError;
 use crate::messages::CoreMessage;
@@ -22,7 +22,7 @@ pub struct LateLoad {
     pub(super) identity: LogIdentity,
     /// As the shard has taken them up.
     pub(super) runs: Snapshot,
-    pub(super) bare_runs: Vec<RunAt>,
+    pub(super) bare_runs: Vec<RecoveredRun>,
     pub(super) bare_tables: Vec<BareTable>,
     pub(super) keys: Vec<KeysRecord>,
 }
@@ -76,12 +76,11 @@ impl LateLoad {
         Ok(index)
     }
 
-    fn read_run(&self, reader: &mut dyn SegmentReader, run: &RunAt) -> Result<StoredRun, Damage> {
-        let (listed, records) = run;
+    fn read_run(&self, reader: &mut dyn SegmentReader, run: &RecoveredRun) -> Result<StoredRun, Damage> {
         let location: RecordLocation = match whole_run(reader, self.identity, run) {
             Ok(Ok(run)) => return Ok(run),
             Err(ReadError::Changed(location)) => location,
-            _ => records[listed.page_records as usize],
+            _ => run.locations().nth(run.listed.page_records as usize).expect("a run has a summary"),
         };
         Err(Damage::Disk(place_of(&self.identity, location)))
     }

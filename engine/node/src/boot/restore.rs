@@ -10,12 +10,12 @@ use assize_shards::disk::Place;
 use assize_shards::{
     KeysAt, NewFilter, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StoredRun, StoredTable,
 };
-use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredTable};
+use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredRun, RecoveredTable};
 use assize_wal::{BLOCK_BYTES, Block, BlockBuffer, LogIdentity, RecordLocation, SegmentReader};
 use assize_wire::checkpoint::PartHead;
 use zerocopy::IntoBytes;
 
-use super::indexes::{RunAt, Stretch, bare_run, bare_table, whole_run, whole_table};
+use super::indexes::{Stretch, bare_run, bare_table, whole_run, whole_table};
 use super::late::{BareTable, LateLoad};
 use super::loaders::{InTurn, Loaders, load_each};
 use super::reader::{ReadError, record};
@@ -105,7 +105,7 @@ struct Restoring<'a> {
     part: &'a RecoveredPart,
     restore: ShardRestore,
     may_be_late: bool,
-    bare_runs: Vec<RunAt>,
+    bare_runs: Vec<RecoveredRun>,
     bare_tables: Vec<BareTable>,
 }
 
@@ -133,10 +133,11 @@ impl Restoring<'_> {
             }
         }
         let stays_bare = |run: &StoredRun| self.may_be_late && self.restore.takes_bare_run(run);
-        let load = |reader: &mut dyn SegmentReader, (at, stays_bare): &(&RunAt, bool)| {
+        let load = |reader: &mut dyn SegmentReader, (at, stays_bare): &(&RecoveredRun, bool)| {
             (!stays_bare).then(|| whole_run(reader, identity, at))
         };
-        let wanted: Vec<(&RunAt, bool)> = runs.iter().map(|(at, run)| (*at, stays_bare(run))).collect();
+        let wanted: Vec<(&RecoveredRun, bool)> =
+            runs.iter().map(|(at, run)| (*at, stays_bare(run))).collect();
         for ((at, bare), whole) in runs.into_iter().zip(load_each(loaders, &wanted, load, &mut || ())) {
             match whole {
                 Some(whole) => self.restore.run(whole?.map_err(refuse)?),

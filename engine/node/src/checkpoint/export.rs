@@ -27,15 +27,14 @@ struct Export {
 
 impl Exports {
     /// Reads a range through `log`. The record, if nothing has to be read for it.
-    pub(super) fn begin(&mut self, asked: Asked, range: RangeRead, log: &mut Log) -> Option<BlockBuffer> {
+    pub(super) fn begin(&mut self, asked: Asked, mut range: RangeRead, log: &mut Log) -> Option<BlockBuffer> {
         if range.is_whole() {
             return Some(record_of(&range));
         }
 
-        let reads = range
-            .places()
-            .map(|place| log.read_blocks(location_of(log.identity(), place)))
-            .zip(0..)
+        // No run of it is bare, so it knows all its pages now.
+        let reads = core::iter::from_fn(|| range.poll_wanted())
+            .map(|(number, place)| (log.read_blocks(location_of(log.identity(), place)), number))
             .collect();
         self.0.push(Export { asked, range, reads, repeated: Vec::new() });
         None
@@ -55,7 +54,7 @@ impl Exports {
         let number = reads[&id];
         if !is_sound && !repeated.contains(&number) {
             repeated.push(number);
-            reads.insert(log.read_suspect(location_of(log.identity(), range.places().nth(number)?)), number);
+            reads.insert(log.read_suspect(location_of(log.identity(), range.place(number))), number);
             return None;
         }
         (!is_sound || range.is_whole()).then_some(())?;

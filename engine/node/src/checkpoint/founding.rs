@@ -39,8 +39,8 @@ pub struct Founding<'a> {
     shards: Vec<NewShard>,
     /// Bytes of outcomes that were appended since all were durable.
     unflushed_bytes: usize,
-    /// Whether segments get their contents, so that the first start need not read them (G20).
-    lists_contents: bool,
+    /// It decides whether segments get contents and volumes, so that the first start need not read them (G20, G48).
+    engine: EngineVersion,
 }
 
 /// A shard of the new replica.
@@ -75,7 +75,7 @@ impl<'a> Founding<'a> {
             keys: new_log(identity, ids.keys),
             shards: Vec::new(),
             unflushed_bytes: 0,
-            lists_contents: engine >= EngineVersion::V7,
+            engine,
         }
     }
 
@@ -125,8 +125,7 @@ impl<'a> Founding<'a> {
             let shard = &mut states.shards_mut()[seat];
             let id = shard.id();
             let rows = shard.counters().entities;
-            let runs =
-                shard.always_needs_runs().then(|| shard.runs_of_ordered(run_id_floor(INCARNATION), rows, 1));
+            let runs = shard.always_needs_runs().then(|| self.runs_of(shard, rows, 1));
             self.add_shard(runs);
             let mut copying = Copying { founding: &mut self, states };
             loop {
@@ -162,9 +161,7 @@ impl<'a> Founding<'a> {
             old.iter_mut().for_each(Shard::order_entities);
         }
         for _ in 0..routing.shards {
-            self.add_shard(
-                needs_runs.then(|| old[0].runs_of_ordered(run_id_floor(INCARNATION), rows_max, old_count)),
-            );
+            self.add_shard(needs_runs.then(|| self.runs_of(&old[0], rows_max, old_count)));
         }
         for seat in 0..states.shards_mut().len() {
             while !states.shards_mut()[seat].begin_whole_checkpoint(tip.time) {
@@ -174,6 +171,16 @@ impl<'a> Founding<'a> {
         let dealer = Dealer::new(states.shards_mut(), routing, tip.slot, logic);
         dealer.deal(&domains, &mut Copying { founding: &mut self, states })?;
         self.conclude(states, ballot)
+    }
+
+    /// For so many rows at most, from so many shards like this one.
+    fn runs_of(&self, shard: &Shard, rows_max: u64, shards: u16) -> PartRuns {
+        shard.runs_of_ordered(
+            run_id_floor(INCARNATION),
+            self.parts.identity().segment_bytes,
+            rows_max,
+            shards,
+        )
     }
 
     /// The next shard. With `runs`, its rows go there (G42).
@@ -225,11 +232,14 @@ impl<'a> Founding<'a> {
             moved |= part.write_runs(id, shelf)?;
             while part.read_back(false, &mut self.parts, &mut self.keys)? == Progress::Moved {}
         }
-        let lists_contents = self.lists_contents;
+        let engine = self.engine;
         let mut operations: Vec<Operation> = Vec::new();
         for log in self.logs() {
-            if lists_contents {
+            if engine >= EngineVersion::V7 {
                 log.append_contents(u64::MAX);
+            }
+            if engine >= EngineVersion::V9 {
+                log.append_volume();
             }
             operations.extend(core::iter::from_fn(|| log.poll_operation()));
         }

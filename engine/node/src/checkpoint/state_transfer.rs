@@ -6,9 +6,12 @@
 //! checkpoint, and nothing else has to. What this replica promised and accepted is in its logs as before (R3).
 
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
+use assize_shards::LateIndex;
+use assize_shards::disk::Damage;
 use assize_shards::{PartRecord, Shard, Snapshot};
 use assize_wal::recovery::{KeysRecord, cover_keys};
 use assize_wal::{BlockBuffer, Log, OutcomeIndex, RecordLocation, RecordSequence};
@@ -19,6 +22,7 @@ use super::incoming::Incoming;
 use super::part::{Part, Progress, Written};
 use super::send::{Asked, Offered, OfferedPart};
 use super::{Checkpoints, Taking};
+use crate::execution::Execution;
 use crate::federation::PartReceived;
 use crate::messages::{ActiveCheckpoint, Resumption, ToControl};
 use crate::outbox::{Outbox, To};
@@ -48,6 +52,24 @@ impl Checkpoints {
             offered.keys_known = self.known_keys.len();
             self.offered = offered;
         }
+    }
+
+    /// A shard gets its late index. So do the checkpoints that list its bare runs, which can then go to peers (G49).
+    pub(crate) fn handle_late_index(
+        &mut self,
+        execution: &mut Execution,
+        shard: ShardId,
+        index: Result<Arc<LateIndex>, Damage>,
+    ) {
+        if let Ok(index) = &index {
+            for offered in [&mut self.offered].into_iter().chain(&mut self.reported) {
+                offered.complete(shard, &index.runs);
+            }
+            if let Some(taking) = &mut self.taking {
+                taking.parts[execution.seat_of(shard)].complete_runs(&index.runs);
+            }
+        }
+        execution.shard(shard).handle_late_index(index);
     }
 
     /// A peer asks for a record of this replica's checkpoint.
@@ -92,7 +114,7 @@ impl Checkpoints {
         at: &Standing,
         out: &mut Outbox,
     ) -> Option<(Asked, PartItem, Option<BlockBuffer>)> {
-        while let Some(asked) = self.sending.dequeue() {
+        while let Some(asked) = self.sending.dequeue(&self.offered) {
             if at.quarantine.is_some() {
                 // What lies here is worth nothing to anybody (C5).
                 self.offered = Offered::default();

@@ -478,13 +478,21 @@ impl Default for Log {
 }
 
 /// `[rehearsal]`: faults on purpose, to see what a cluster makes of a machine that goes wrong.
-#[derive(Clone, Debug, PartialEq, Eq, Default, Deserialize, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Rehearsal {
     /// Whether `assize serve --fault` may commit one.
     pub allow_faults: bool,
     /// Whether the journals may lie on any filesystem, where a power cut loses them.
     pub volatile_journals: bool,
+    /// A start leaves the index of history on the disk as if that history were so many times as long.
+    pub age_factor: std::num::NonZeroU32,
+}
+
+impl Default for Rehearsal {
+    fn default() -> Rehearsal {
+        Rehearsal { allow_faults: false, volatile_journals: false, age_factor: std::num::NonZeroU32::MIN }
+    }
 }
 
 /// `[outcomes]`: what the published outcomes hold.

@@ -50,6 +50,8 @@ pub(crate) struct Cache {
     pub(crate) unwarmed_through: Option<u32>,
     /// The records that `unwarmed` has looked at since the last checkpoint began.
     judged: Bits,
+    /// The records whose loads slots have claimed since then. Those loads count their `late_reads` themselves.
+    claimed: Bits,
     /// Clean records whose loads have found no row, not even a tombstone: a filter had matched falsely.
     pub(super) rowless: Bits,
     pool: Option<Arc<MemoryPool>>,
@@ -93,6 +95,8 @@ pub(crate) struct CacheCounts {
     pub(crate) newly_changed: u64,
     /// Records that slots have used, and that a replay would have to read although its start has warmed the cache.
     pub(crate) unwarmed: u64,
+    /// The further reads that a replay needs for both while its runs are bare (G46).
+    pub(crate) late_reads: u64,
     pub(crate) spills: u64,
     /// Of held turns, in plain events.
     pub(crate) held_work: u64,
@@ -128,6 +132,7 @@ impl Entities {
         if loads {
             self.set_mark(at, LOADING);
             self.cache.wanted.push_front(at);
+            self.cache.claimed.clear(at);
         }
         self.cache.notes[at as usize] = Note { batch: 0, check: self.check_of(at) };
     }
@@ -138,8 +143,17 @@ impl Entities {
         names.iter().for_each(|name| _ = self.prefetch_name(name));
         names.iter().for_each(|name| _ = self.reach(name));
         let new: usize = self.cache.wanted.len() - before;
+        self.claim_loads(new);
         self.cache.wanted.rotate_left(new);
-        self.cache.counts.claimed_loads += new as u64;
+    }
+
+    /// A replay would repeat so many of the loads that were wanted last.
+    #[inline]
+    pub(crate) fn claim_loads(&mut self, count: usize) {
+        self.cache.counts.claimed_loads += count as u64;
+        for at in self.cache.wanted.iter().take(count) {
+            self.cache.claimed.set(*at);
+        }
     }
 
     /// Whether a hint would find room, and the disk time for it.
@@ -192,6 +206,9 @@ impl Entities {
                 let has_row = self.record(at)[FLAGS] & HAS_ROW != 0;
                 let is_unwarmed = has_row && self.cache.notes[at as usize].batch <= unwarmed_through;
                 self.cache.counts.unwarmed += u64::from(is_unwarmed);
+                if is_unwarmed && !self.cache.claimed.has(at) {
+                    self.cache.counts.late_reads += self.runs.late_reads_max();
+                }
             }
         }
     }
@@ -199,6 +216,7 @@ impl Entities {
     /// A checkpoint begins, so each record counts again.
     pub(crate) fn forget_unwarmed(&mut self) {
         self.cache.judged = Bits::default();
+        self.cache.claimed = Bits::default();
     }
 
     /// Loads an entity of a shard that has run nothing yet, from its newest row (G31).
@@ -244,7 +262,12 @@ impl Entities {
             return true;
         }
         match disk.unless_damaged(sought) {
-            Some(Sought::Found(row)) => self.install(at, row.state()),
+            Some(Sought::Found(row)) => {
+                if self.cache.claimed.has(at) {
+                    self.cache.counts.late_reads += self.runs.note_found(&row.name(), &search);
+                }
+                self.install(at, row.state());
+            }
             Some(Sought::Elsewhere) => self.go_on_loading(at, search, disk),
             None => {}
         }

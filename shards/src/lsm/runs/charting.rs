@@ -217,12 +217,7 @@ impl Chart {
             entries.clear();
             self.gather(atlas::tops_of(bucket, self.buckets), tables, &mut entries);
             self.owed = self.owed.saturating_sub(entries.len() as u64);
-            if entries.is_empty() {
-                self.writer.push_atlas_page(bucket, &atlas::encode(&[]), disk);
-            }
-            for page in entries.chunks(page_entries(grain)) {
-                self.writer.push_atlas_page(bucket, &atlas::encode(page), disk);
-            }
+            self.writer.push_bucket(&entries, page_entries(grain), disk);
         }
         self.next_bucket = end;
         Finishing::Moved

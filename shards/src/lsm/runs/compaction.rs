@@ -5,7 +5,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use super::range::{Snapshot, Total, Walk};
+use super::memos::upper_half;
+use super::range::{Snapshot, Total};
+use super::reading::Walk;
+use super::row::Row;
 use super::run::Run;
 use super::writer::{Finishing, Writer};
 use crate::Name;
@@ -22,16 +25,24 @@ pub(super) struct Merge {
     totals: Option<[Total; 2]>,
     /// Rows that it is to read for those that have come meanwhile.
     pub(super) owed: i64,
+    /// The upper halves of the hashes whose tombstones it has dropped (G47).
+    pub(super) dropped: Vec<u32>,
 }
 
 impl Merge {
     pub(super) fn new(inputs: Snapshot, writer: Writer, expected: Option<Total>) -> Merge {
         let totals = expected.map(|expected| [expected, Total::default()]);
-        Merge { inputs, writer, walk: Walk::new(), totals, owed: 0 }
+        Merge { inputs, writer, walk: Walk::new(), totals, owed: 0, dropped: Vec::new() }
     }
 
     pub(super) fn is_full(&self) -> bool {
         self.totals.is_some()
+    }
+
+    /// Whether a start may leave its run bare (G46).
+    pub(super) fn may_be_large(&self, grain: &Grain) -> bool {
+        let rows: u64 = self.inputs.runs.iter().map(|run| run.shape.rows).sum();
+        self.writer.run.shape.is_tagged() && rows >= grain.large_rows()
     }
 
     pub(super) fn reads(&self, run: &Run) -> bool {
@@ -52,9 +63,11 @@ impl Merge {
         let Some(range) = range.flatten() else { return Finishing::Waits };
         let mut rows = range.rows();
         self.owed = (self.owed - rows.len() as i64).max(0);
-        rows.retain(|(hash, row)| {
-            row.state().is_present() || !self.is_full() && has_older_row(&row.name(), *hash)
-        });
+        let is_full = self.is_full();
+        let goes = |(hash, row): &mut (u64, Row<'_>)| {
+            !row.state().is_present() && (is_full || !has_older_row(&row.name(), *hash))
+        };
+        self.dropped.extend(rows.extract_if(.., goes).map(|(hash, _)| upper_half(hash)));
         if let Some([_, found]) = &mut self.totals {
             found.add_all(rows.iter().map(|(_, row)| *row));
         }

@@ -10,6 +10,7 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
+use assize_wire::canary::{self, Canary};
 use assize_wire::{Hash, ShardId};
 use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -63,10 +64,24 @@ pub(super) struct Topics {
     pub(super) has_keys: bool,
 }
 
+/// Runs or atlases that have gone. The active checkpoint may still list them, so memos stay about them.
+#[derive(Debug, Default)]
+pub(super) struct Former {
+    pub(super) ids: Vec<u64>,
+    pub(super) tags: Tags,
+    /// The upper halves of the hashes of the entities whose rows have gone with them, ascending.
+    pub(super) dropped: Vec<u32>,
+}
+
 /// The memos that are not written yet.
 #[derive(Debug)]
 pub(crate) struct Memos {
+    order: Order,
     topics: Topics,
+    /// The oldest first. They go in that order, so no id outlasts the entities that were dropped from it.
+    formers: VecDeque<Former>,
+    /// So many of those had gone when the runs of the last checkpoint were listed.
+    unlisted: usize,
     stripes: Vec<StripeMemo>,
     names: Vec<Name>,
     /// The open memo is full with so many stripes and names.
@@ -75,9 +90,12 @@ pub(crate) struct Memos {
 }
 
 impl Memos {
-    pub(super) fn new(grain: &Grain) -> Memos {
+    pub(super) fn new(order: Order, grain: &Grain) -> Memos {
         Memos {
+            order,
             topics: Topics::default(),
+            formers: VecDeque::new(),
+            unlisted: 0,
             stripes: Vec::new(),
             names: Vec::new(),
             entries_max: (grain.atlas_entries / 4).clamp(1, ENTRIES_MAX as u64) as usize,
@@ -85,8 +103,12 @@ impl Memos {
         }
     }
 
-    /// What comes from now on is about these.
+    /// What comes from now on is about these, and about the former ones.
     pub(super) fn turn_to(&mut self, mut topics: Topics) {
+        for former in &self.formers {
+            topics.ids.extend(&former.ids);
+            topics.tags.join(former.tags);
+        }
         topics.ids.truncate(IDS_MAX);
         if topics != self.topics {
             self.seal();
@@ -94,7 +116,31 @@ impl Memos {
         }
     }
 
-    /// No run has a row of this entity.
+    /// These go now. Call [`Memos::turn_to`] before the next entity is added.
+    pub(super) fn keep_former(&mut self, former: Former) {
+        self.formers.push_back(former);
+        self.forget_formers(self.formers.len().saturating_sub(FORMERS_MAX));
+    }
+
+    /// A checkpoint lists the runs as they are.
+    pub(super) fn note_listed(&mut self) {
+        self.unlisted = self.formers.len();
+    }
+
+    /// That checkpoint is active. Call [`Memos::turn_to`] before the next entity is added.
+    pub(super) fn note_active(&mut self) {
+        self.forget_formers(self.unlisted);
+    }
+
+    fn forget_formers(&mut self, count: usize) {
+        if count > 0 {
+            self.seal();
+            self.formers.drain(..count);
+            self.unlisted = self.unlisted.saturating_sub(count);
+        }
+    }
+
+    /// This entity has no row in the runs that are topics, and none in the members of such atlases.
     #[inline(always)]
     pub(crate) fn add_absent(&mut self, name: &Name) {
         if self.topics.tags.has(name) {
@@ -134,7 +180,13 @@ impl Memos {
 
     #[cold]
     fn seal(&mut self) {
-        let Memos { topics, stripes, names, sealed, .. } = self;
+        let Memos { order, topics, formers, stripes, names, sealed, .. } = self;
+        for Former { dropped, .. } in formers.iter().filter(|former| !former.dropped.is_empty()) {
+            names.retain(|name| {
+                dropped.binary_search(&upper_half(order.hash(name))).is_err()
+                    || canary::armed(Canary::DroppedRowForgotten)
+            });
+        }
         if stripes.len() + names.len() > 0 && sealed.len() < SEALED_MAX {
             let counts = [topics.ids.len() as u32, stripes.len() as u32];
             let parts = [counts.as_bytes(), topics.ids.as_bytes(), stripes.as_bytes(), names.as_bytes()];
@@ -209,6 +261,11 @@ impl Absences {
     }
 }
 
+/// What a [`Former`] keeps of a hash.
+pub(super) fn upper_half(hash: u64) -> u32 {
+    (hash >> 32) as u32
+}
+
 fn group_of(hash: u64, groups: usize) -> usize {
     (((hash >> 32) * groups as u64) >> 32) as usize
 }
@@ -218,6 +275,9 @@ const GROUP_NAMES: usize = 8;
 
 const ENTRIES_MAX: usize = 2048;
 const IDS_MAX: usize = 512;
+
+/// Where no checkpoint becomes active, the oldest go all the same.
+const FORMERS_MAX: usize = 32;
 
 /// Where the disk takes no more, further memos are lost.
 const SEALED_MAX: usize = 256;

@@ -6,6 +6,7 @@
 //! | `mod.rs` | [`Runs`]: the list, and what is to join it |
 //! | `row.rs` | rows, pages and their order |
 //! | `run.rs` | a run's summary |
+//! | `directory.rs`, `places.rs` | which of its pages may have a hash, and where its records lie |
 //! | `filter.rs` | which hashes a run may have |
 //! | `page_tags.rs` | which kinds each of its pages has |
 //! | `batch.rs` | rows that wait to become a run |
@@ -16,7 +17,7 @@
 //! | `sorting.rs` | another shard sorts those rows |
 //! | `writer.rs` | a run on its way to the disk |
 //! | `search.rs` | the newest row of one entity |
-//! | `range.rs` | the entities of a range of hashes |
+//! | `range.rs`, `reading.rs` | the entities of a range of hashes |
 //! | `compaction.rs` | several runs become one |
 //! | `atlas.rs`, `charting.rs` | what finds a row or a key while memory lacks its index, and how that is written |
 //! | `memos.rs` | what spares a replay those reads |
@@ -27,6 +28,7 @@ mod atlas;
 mod batch;
 mod charting;
 mod compaction;
+mod directory;
 mod filter;
 mod history;
 mod history_batch;
@@ -35,9 +37,11 @@ mod memos;
 mod ordered;
 mod page_tags;
 mod part_runs;
+mod places;
 mod prints;
 mod probe;
 mod range;
+mod reading;
 mod row;
 mod run;
 mod search;
@@ -58,9 +62,12 @@ pub use history::NewFilter;
 pub(crate) use memos::StripeKeys;
 pub(crate) use ordered::{Hashed, hashed_rows, rising_end};
 pub use part_runs::{NotInOrder, PartRuns};
+pub use places::Places;
 pub use probe::{ProbedRun, probe_run};
-pub(crate) use range::{Amount, Reading, Total, Walk};
-pub use range::{RangeRead, Snapshot};
+pub use range::Snapshot;
+pub(crate) use range::{Amount, Total};
+pub use reading::RangeRead;
+pub(crate) use reading::{Reading, Walk};
 pub(crate) use row::{Order, Row, Tags, sum_of};
 pub(crate) use run::{AtlasKind, Member, Run};
 pub(crate) use search::{Search, Sought};
@@ -74,7 +81,7 @@ use batch::Batch;
 use charting::{Charted, Charting, Survey};
 use compaction::Merge;
 use history::{History, Writing};
-use memos::{Absences, Memos, Topics};
+use memos::{Absences, Former, Memos, Topics};
 use ordered::OrderedRuns;
 use writer::{Finishing, NewRuns, Writer};
 
@@ -105,8 +112,8 @@ pub(crate) struct Runs {
     prepares_starts: bool,
     charting: Charting,
     pub(crate) memos: Memos,
-    /// The last atlases of rows that have gone, while their rows have stayed. The active checkpoint may list them.
-    former_atlases: VecDeque<u64>,
+    /// No atlas and no full merge has a row that first came to a run with a higher id.
+    charted_through: u64,
     /// What the memos of earlier starts say, until the late index comes (G46).
     absences: Option<Absences>,
 }
@@ -144,8 +151,8 @@ impl Runs {
             is_purged: false,
             prepares_starts: false,
             charting: Charting::default(),
-            memos: Memos::new(&grain),
-            former_atlases: VecDeque::new(),
+            memos: Memos::new(order, &grain),
+            charted_through: 0,
             absences: None,
         }
     }
@@ -227,7 +234,8 @@ impl Runs {
 
     /// Begins to look for the newest row of an entity.
     pub(crate) fn search(&self, name: Name) -> Search {
-        Search::new(&self.now, name, self.history.unwritten_row(&name, self.now.order.hash(&name)))
+        let hash = self.now.order.hash(&name);
+        Search::new(&self.now, name, self.history.unwritten_row(&name, hash), self.bare_may_have(&name, hash))
     }
 
     /// Adds an entity that has no row anywhere to history (G24).
@@ -393,8 +401,9 @@ impl Runs {
                 Finishing::Waits => continue,
                 Finishing::Moved => {}
                 Finishing::Done(run) => {
-                    let merge: Merge = self.merges.remove(at);
+                    let mut merge: Merge = self.merges.remove(at);
                     self.merged = [self.merged[0] + 1, self.merged[1] + u64::from(merge.is_full())];
+                    self.keep_former_inputs(&mut merge, run.id);
                     if merge.is_full() {
                         self.drop_atlases_below(run.id, disk);
                     }
@@ -420,8 +429,7 @@ impl Runs {
 
     /// Whether the log has so many more bytes than so many `entities` need that all runs are to merge.
     pub(crate) fn wants_full_merge(&self, entities: u64) -> bool {
-        let places =
-            || self.all().iter().flat_map(|run| [run.records[0], run.records[run.records.len() - 1]]);
+        let places = || self.all().iter().flat_map(|run| [run.records.get(0), run.records.last()]).flatten();
         let (Some(first), Some(last)) = (places().min(), places().max()) else { return false };
         let sum = |of: fn(&Run) -> u64| self.all().iter().map(|run| of(run)).sum::<u64>();
         let row_bytes: u64 = sum(|run| run.shape.row_bytes) / sum(|run| run.shape.rows).max(1);
@@ -449,8 +457,9 @@ impl Runs {
         {
             self.merges.drain(..).for_each(|merge| merge.give_up(disk));
             let writer = self.new.begin(total.count, true);
-            self.merges.push(Merge::new(self.unpinned(), writer, Some(total)));
+            self.begin_merge(Merge::new(self.unpinned(), writer, Some(total)));
         }
+        self.memos.note_listed();
         self.unpinned()
     }
 
@@ -503,13 +512,16 @@ impl Runs {
         let ids: Vec<u64> = self.all().iter().map(|run| run.id).collect();
         for (at, run) in self.all().iter().enumerate() {
             assert!(!ids[..at].contains(&run.id), "run {} is listed twice", run.id);
-            assert!(run.firsts.is_sorted(), "the pages of run {} are out of order", run.id);
-            assert_eq!(
-                [run.firsts.len(), run.checks.len()],
-                [run.shape.pages as usize; 2],
-                "pages of run {}",
-                run.id
-            );
+            let pages = if run.is_bare { 0 } else { run.shape.pages as usize };
+            for (directory, pages) in [(&run.directory, pages), (&run.guide, run.shape.leaves().len())] {
+                assert!(directory.firsts.is_sorted(), "the pages of run {} are out of order", run.id);
+                assert_eq!(
+                    [directory.firsts.len(), directory.checks.len()],
+                    [pages; 2],
+                    "pages of run {}",
+                    run.id
+                );
+            }
             assert!(
                 self.merges.iter().filter(|merge| merge.reads(run)).count() <= 1,
                 "two merges read run {}",
@@ -541,8 +553,16 @@ impl Runs {
         while self.merges.len() < MERGES_MAX
             && let Some(merge) = self.next_merge()
         {
-            self.merges.push(merge);
+            self.begin_merge(merge);
         }
+    }
+
+    fn begin_merge(&mut self, merge: Merge) {
+        if merge.is_full() {
+            self.charted_through = merge.writer.run.id;
+        }
+        self.merges.push(merge);
+        self.choose_topics();
     }
 
     fn next_merge(&mut self) -> Option<Merge> {
@@ -566,7 +586,8 @@ impl Runs {
         let mut runs: Vec<Arc<Run>> = self.all().iter().filter(|run| !merge.reads(run)).cloned().collect();
         let history = runs.partition_point(|run| run.is_history());
         let newest_batch = merge.inputs.runs.last().map_or(0, |run| run.newest_batch);
-        runs.insert(history + first.unwrap_or(0), Arc::new(Run { newest_batch, ..new }));
+        let oldest_id = merge.inputs.runs.iter().map(|run| run.oldest_id).min().unwrap_or(0);
+        runs.insert(history + first.unwrap_or(0), Arc::new(Run { newest_batch, oldest_id, ..new }));
         self.set(runs);
     }
 
@@ -618,20 +639,50 @@ impl Runs {
         self.charting.writers().next().is_some()
     }
 
+    /// A checkpoint is active, so no start needs memos about what has gone before it.
+    pub(crate) fn note_active(&mut self) {
+        self.memos.note_active();
+        self.choose_topics();
+    }
+
+    /// This search has found its row. Returns how many more reads it would take in a replay (G21).
+    pub(crate) fn note_found(&mut self, name: &Name, search: &Search) -> u64 {
+        let run = search.read_run();
+        if run.is_history() && run.oldest_id > self.charted_through {
+            self.memos.add_absent(name);
+            return 0;
+        }
+        search.late_reads(&self.grain)
+    }
+
+    /// The same at most for any row that a start does not load.
+    pub(crate) fn late_reads_max(&self) -> u64 {
+        self.now.late_reads_down_to(0, &self.grain)
+    }
+
     fn retire_atlases(&mut self, ids: &[u64]) {
         if ids.is_empty() {
             return;
         }
-        let of_rows = self.now.atlases_of(AtlasKind::Rows).map(|atlas| atlas.id);
-        self.former_atlases.extend(of_rows.filter(|id| ids.contains(id)));
-        self.former_atlases.drain(..self.former_atlases.len().saturating_sub(FORMER_ATLASES_MAX));
+        let of_rows = self.now.atlases_of(AtlasKind::Rows).filter(|atlas| ids.contains(&atlas.id));
+        self.memos.keep_former(former_of(of_rows));
         self.set_atlases(self.now.atlases.iter().filter(|atlas| !ids.contains(&atlas.id)).cloned().collect());
     }
 
-    /// The full merge with this id has ended. It may have dropped rows, so no memo may be about the older atlases.
+    /// This merge has written the run `id`. Memos stay about its inputs, but not for the entities that it has dropped.
+    fn keep_former_inputs(&mut self, merge: &mut Merge, id: u64) {
+        let large = merge.inputs.runs.iter().filter(|run| run.is_large(&self.grain));
+        let atlases = self.now.atlases_of(AtlasKind::Rows).filter(|atlas| merge.is_full() && atlas.id < id);
+        let former = former_of(large.chain(atlases));
+        // A full merge also drops rows of what has gone before it.
+        if merge.is_full() || !former.ids.is_empty() {
+            self.memos.keep_former(Former { dropped: core::mem::take(&mut merge.dropped), ..former });
+        }
+    }
+
+    /// The full merge with this id has ended.
     fn drop_atlases_below(&mut self, id: u64, disk: &mut Disk) {
         self.charting.give_up_below(id, disk);
-        self.former_atlases.retain(|former| *former > id);
         self.set_atlases(self.now.atlases.iter().filter(|atlas| atlas.id > id).cloned().collect());
     }
 
@@ -648,16 +699,30 @@ impl Runs {
         let large = self.now.of_changes().iter().filter(|run| run.is_large(&self.grain));
         let written = self.now.atlases.iter().chain(large).map(Arc::as_ref);
         for run in written.chain(self.charting.writers().map(|writer| &writer.run)) {
-            if run.atlas_kind() == Some(AtlasKind::Keys) {
-                topics.has_keys = true;
-            } else {
-                topics.ids.push(run.id);
-                topics.tags.join(run.shape.tags);
+            match run.atlas_kind() {
+                Some(AtlasKind::Keys) => topics.has_keys = true,
+                kind => {
+                    topics.ids.push(run.id);
+                    topics.tags.join(run.shape.tags);
+                    self.charted_through = self.charted_through.max(kind.map_or(0, |_| run.id));
+                }
             }
         }
-        topics.ids.extend(&self.former_atlases);
+        for merge in self.merges.iter().filter(|merge| merge.may_be_large(&self.grain)) {
+            topics.ids.push(merge.writer.run.id);
+            merge.inputs.runs.iter().for_each(|run| topics.tags.join(run.shape.tags));
+        }
         self.memos.turn_to(topics);
     }
+}
+
+fn former_of<'a>(runs: impl Iterator<Item = &'a Arc<Run>>) -> Former {
+    let mut former = Former::default();
+    for run in runs {
+        former.ids.push(run.id);
+        former.tags.join(run.shape.tags);
+    }
+    former
 }
 
 /// A start that leaves runs or tables bare (G46).
@@ -689,7 +754,7 @@ impl Runs {
     /// The late index has brought the whole runs of the start, and their filter.
     pub(crate) fn complete(&mut self, of_start: &Snapshot, filter: NewFilter) {
         assert!(self.absences.take().is_some(), "G46: no late index was awaited");
-        self.switch_to(self.now.completed_by(&of_start.runs));
+        self.switch_to(self.now.completed_by(of_start));
         self.history.replace_filter(filter, of_start, &self.now);
         self.plan_merges();
     }
@@ -700,8 +765,6 @@ const MERGED_FOR_A_ROW: i64 = 8;
 
 /// An atlas gets so many entries for each row that a new run brings.
 const CHARTED_FOR_A_ROW: u64 = 8;
-
-const FORMER_ATLASES_MAX: usize = 16;
 
 const MERGES_MAX: usize = 3;
 

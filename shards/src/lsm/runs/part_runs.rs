@@ -82,7 +82,7 @@ impl PartRuns {
             Some((Finishing::Moved, _)) => true,
             Some((Finishing::Done(run), _)) => {
                 self.listed.push(run.listed());
-                self.first_place.get_or_insert(run.records[0]);
+                self.first_place.get_or_insert(run.records.of(0));
                 true
             }
         }

@@ -1,6 +1,5 @@
 //! For fuzzing: reads a stored run without a shard and without a disk.
 
-use alloc::vec;
 use alloc::vec::Vec;
 use core::convert::Infallible;
 use core::ops::Range;
@@ -29,17 +28,18 @@ pub fn probe_run(page_records: u8, summary: &[u8], page: &[u8], hash: u64) -> Op
     let mut pieces: core::slice::Chunks<'_, u8> = summary.chunks(PIECE_BYTES);
     let records: u32 = u32::from(page_records) + pieces.len().max(1) as u32;
     let listed = ListedRun { id: 1, page_records: page_records.into(), records };
-    let places: Vec<Place> = vec![Place { log: 0, offset: 0, bytes: 0 }; records as usize];
+    let places = (0..records).map(|_| Place { log: 0, offset: 0, bytes: 0 }).collect();
     let read = |_| Ok::<Vec<u8>, Infallible>(pieces.next().unwrap_or_default().to_vec());
     let mut run: Run = Run::restore(listed, places, read).ok()?.ok()?;
     let summary: Vec<u8> = (0..run.pieces()).flat_map(|number| run.piece(number)).collect();
 
     let mut block: Vec<u8> = [&[0; HEADER_BYTES], page].concat();
     block.resize(BLOCK_BYTES, 0);
-    run.checks.fill(check_of_page(&block[HEADER_BYTES..]));
-    let mut pages: Range<usize> = run.pages_of(&(hash..=hash));
+    run.directory.checks.fill(check_of_page(&block[HEADER_BYTES..]));
+    let mut pages: Range<usize> = run.directory.pages_of(&(hash..=hash));
     let last: Option<usize> = pages.next_back().filter(|_| run.atlas_kind().is_none() && run.matches(hash));
-    let whole: Option<usize> = last.filter(|at| run.check(*at, run.place_of(&(*at..at + 1)), &block).is_ok());
+    let whole: Option<usize> =
+        last.filter(|at| run.directory.check(*at, run.place_of(&(*at..at + 1)), &block).is_ok());
     let rows: Option<Vec<u8>> = whole.map(|_| {
         let mut rows: Vec<u8> = Vec::new();
         Row::all_of_block(&block).for_each(|row| Row::encode(&row.name(), row.state(), &mut rows));

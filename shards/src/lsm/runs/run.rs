@@ -1,24 +1,29 @@
 //! What memory holds of a run: its *summary*.
 //!
 //! It is stored behind the pages, in pieces (`pieces.rs`): the [`Shape`], the first hash of each page (8), the check
-//! of each page (4), and the filter. A run of history has no line of a filter. It has where each section of its
-//! fingerprints begins and the last one ends (4), each fingerprint (4), and the next byte of each hash.
-//! From version 9 on, another run ends with the [`PageTags`]: the bit of each top byte (2), and those of each page (2).
-//! An atlas has neither a filter nor fingerprints, and ends with its [`Member`]s.
+//! of each page (4), and the filter. From version 9 on:
+//! * The [`TagBits`] (2 each) and the guide (`directory.rs`) follow the shape. A bare run needs nothing else.
+//! * A run of changes has the tags of each page (2) behind the checks.
+//! * A run of history has no line of a filter. It has where each section of its fingerprints begins and the last one
+//!   ends (4), each fingerprint (4), and the next byte of each hash.
+//! * An atlas has only its shape, its [`Member`]s, and the bucket of each page that continues one (8).
 
 use alloc::vec;
 use alloc::vec::Vec;
-use core::ops::{Range, RangeInclusive};
+use core::ops::Range;
 
 use assize_wire::checkpoint::ListedRun;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
+use super::atlas::Atlas;
+use super::directory::{Directory, LEAF_PAGES_MAX};
 use super::filter::Filter;
-use super::page_tags::PageTags;
+use super::page_tags::TagBits;
+use super::places::Places;
 use super::prints::Prints;
-use super::row::{Tags, check_of_page, has_its_rows};
+use super::row::{PAGE_BYTES, Tags};
 use crate::grain::Grain;
-use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
+use crate::lsm::disk::{BLOCK_BYTES, Damage, Place};
 use crate::pieces;
 
 /// Rows that never change, sorted by hash.
@@ -27,19 +32,25 @@ pub(crate) struct Run {
     pub(super) id: u64,
     /// The newest batch of changes that it has rows of. Batches count from the start, so this is not stored.
     pub(super) newest_batch: u32,
+    /// The lowest id of a run that had one of its rows since the start. It is 0 for rows from before the start.
+    pub(super) oldest_id: u64,
     pub(super) shape: Shape,
-    pub(super) firsts: Vec<u64>,
-    pub(super) checks: Vec<u32>,
+    /// Of the pages of its rows.
+    pub(super) directory: Directory,
+    /// Of its leaves.
+    pub(super) guide: Directory,
+    pub(super) tag_bits: TagBits,
     /// One of these two is empty.
     pub(super) filter: Filter,
     pub(super) prints: Prints,
-    pub(super) page_tags: PageTags,
     /// Only an atlas has any.
     pub(crate) members: Vec<Member>,
-    /// Memory lacks its filter or its fingerprints, and the checks of its pieces (G46).
+    /// Of an atlas: the bucket of each page that is not the first of its bucket.
+    pub(super) overflows: Vec<u64>,
+    /// Memory lacks its directory, its filter or its fingerprints, and the checks of its pieces (G46).
     pub(super) is_bare: bool,
     /// The records of its pages, and then those of its summary.
-    pub(super) records: Vec<Place>,
+    pub(super) records: Places,
     /// Of the pieces of its summary.
     pub(super) piece_checks: Vec<u64>,
 }
@@ -47,13 +58,15 @@ pub(crate) struct Run {
 #[derive(Clone, Copy, Debug, Default, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 pub(super) struct Shape {
+    /// Of an atlas, its buckets.
     pub(super) rows: u64,
     /// Of an atlas, the bytes of its members.
     pub(super) row_bytes: u64,
+    /// Its leaves do not count.
     pub(super) pages: u64,
     /// Pages of each record but the last.
     pub(super) record_pages: u32,
-    /// [`Shape::TAGGED`] if the summary ends with the tags of its pages, an [`AtlasKind`], or else 0.
+    /// [`Shape::TAGGED`] if the summary has the tags of its pages, an [`AtlasKind`], or else 0.
     pub(super) form: u32,
     pub(super) filter_lines: u64,
     pub(super) tags: Tags,
@@ -87,14 +100,18 @@ impl Shape {
         let (shape, _) = Shape::read_from_prefix(piece).ok()?;
         let most = u64::from(listed.records - listed.page_records) * pieces::PIECE_BYTES as u64;
         let fits_its_form = match (shape.atlas_kind(), shape.filter_lines) {
-            (Some(_), lines) => lines == 0 && shape.row_bytes <= most,
-            (None, 0) => shape.form == 0 && (1..=most / 5).contains(&shape.rows),
-            (None, lines) => shape.form <= Shape::TAGGED && lines <= most / 64,
+            (Some(_), lines) => {
+                let overflows = shape.pages.checked_sub(shape.rows);
+                lines == 0
+                    && shape.row_bytes <= most
+                    && (1..=u32::MAX.into()).contains(&shape.rows)
+                    && overflows.is_some_and(|overflows| overflows <= most / 8)
+            }
+            (None, 0) => shape.form == 0 && (1..=most / 5).contains(&shape.rows) && shape.pages <= most / 12,
+            (None, lines) => shape.form <= Shape::TAGGED && lines <= most / 64 && shape.pages <= most / 12,
         };
-        let is_sound = fits_its_form
-            && shape.pages <= most / 12
-            && shape.record_pages > 0
-            && shape.page_records() == u64::from(listed.page_records);
+        let is_sound =
+            fits_its_form && shape.record_pages > 0 && shape.page_records() == u64::from(listed.page_records);
         is_sound.then_some(shape)
     }
 
@@ -102,8 +119,34 @@ impl Shape {
         [AtlasKind::Rows, AtlasKind::Keys].into_iter().find(|kind| *kind as u32 == self.form)
     }
 
+    fn is_history(&self) -> bool {
+        self.filter_lines == 0 && self.form == 0
+    }
+
+    pub(super) fn is_tagged(&self) -> bool {
+        self.form == Shape::TAGGED
+    }
+
+    /// The numbers of the pages that are leaves.
+    pub(super) fn leaves(&self) -> Range<usize> {
+        let pages = self.pages as usize;
+        let has_leaves = self.is_tagged() || self.is_history();
+        pages..pages + if has_leaves { pages.div_ceil(self.leaf_pages()) } else { 0 }
+    }
+
+    /// The pages that this leaf is about.
+    pub(super) fn pages_of_leaf(&self, leaf: usize) -> Range<usize> {
+        let first = (leaf - self.pages as usize) * self.leaf_pages();
+        first..(first + self.leaf_pages()).min(self.pages as usize)
+    }
+
+    /// Tests have small records, and so get many leaves.
+    fn leaf_pages(&self) -> usize {
+        (4 * self.record_pages as usize).min(LEAF_PAGES_MAX)
+    }
+
     fn page_records(&self) -> u64 {
-        self.pages.div_ceil(self.record_pages.into())
+        (self.leaves().end as u64).div_ceil(self.record_pages.into())
     }
 }
 
@@ -114,122 +157,110 @@ impl Run {
     /// What `read` says; and inside, damage where the summary is not that of such a run.
     pub(crate) fn restore<E>(
         listed: ListedRun,
-        records: Vec<Place>,
+        records: Places,
         mut read: impl FnMut(Place) -> Result<Vec<u8>, E>,
     ) -> Result<Result<Run, Damage>, E> {
-        let summary: &[Place] = &records[listed.page_records as usize..];
+        let summary = listed.page_records as usize..records.count();
         let mut run = Run { id: listed.id, ..Run::default() };
-        for (number, place) in summary.iter().enumerate() {
-            let piece: Vec<u8> = read(*place)?;
+        for (number, place) in summary.clone().map(|record| records.of(record)).enumerate() {
+            let piece: Vec<u8> = read(place)?;
             if (number == 0 && !run.take_shape(&piece, listed)) || !run.scatter(number, &piece) {
-                return Ok(Err(Damage::Disk(*place)));
+                return Ok(Err(Damage::Disk(place)));
             }
             run.piece_checks.push(pieces::check_of(&piece));
         }
-        let has_buckets =
-            run.atlas_kind().is_none() || run.firsts.iter().all(|bucket| *bucket < run.shape.pages);
-        let is_whole = run.pieces() == summary.len() && run.prints.is_sound() && has_buckets;
-        let first = summary[0];
+        let is_whole = run.pieces() == summary.len() && run.prints.is_sound() && run.overflows.is_sorted();
+        let first = records.of(summary.start);
         Ok(is_whole.then_some(Run { records, ..run }).ok_or(Damage::Disk(first)))
     }
 
-    /// The same without its filter and its fingerprints, which are nearly all of a summary. An atlas comes whole.
+    /// The same with only its guide, which is a tiny part of a summary. An atlas comes whole.
     ///
     /// # Errors
     /// As [`Run::restore`].
     pub(crate) fn restore_bare<E>(
         listed: ListedRun,
-        records: Vec<Place>,
+        records: Places,
         mut read: impl FnMut(Place) -> Result<Vec<u8>, E>,
     ) -> Result<Result<Run, Damage>, E> {
-        let summary: &[Place] = &records[listed.page_records as usize..];
-        let damage = Damage::Disk(summary[0]);
-        let first_piece = read(summary[0])?;
-        let Some(shape) = Shape::of(&first_piece, listed) else { return Ok(Err(damage)) };
-        let mut run = Run { id: listed.id, shape, is_bare: true, ..Run::default() };
-        if run.atlas_kind().is_some() {
+        let first = records.of(listed.page_records as usize);
+        let mut start = read(first)?;
+        let Some(shape) = Shape::of(&start, listed) else { return Ok(Err(Damage::Disk(first))) };
+        if shape.atlas_kind().is_some() {
             return Run::restore(listed, records, read);
         }
-        run.make_room_for_pages();
-        let mut read_piece = |number: usize| match number {
-            0 => Ok(Some(first_piece.clone())),
-            _ => summary.get(number).map(|place| read(*place)).transpose(),
-        };
-        let Run { firsts, checks, page_tags, .. } = &mut run;
-        let filter_bytes = shape.filter_lines as usize * 64;
-        let mut at = size_of::<Shape>();
-        for (skipped, array) in [
-            (0, firsts.as_mut_bytes()),
-            (0, checks.as_mut_bytes()),
-            (filter_bytes, page_tags.bits.as_mut_bytes()),
-            (0, page_tags.pages.as_mut_bytes()),
-        ] {
-            if !pieces::read_array(array, at + skipped, &mut read_piece)? {
-                return Ok(Err(damage));
-            }
-            at += skipped + array.len();
+        let mut run = Run { id: listed.id, is_bare: true, ..Run::default() };
+        run.make_room_for_guide(shape);
+        let bytes: usize = run.arrays().iter().map(|array| array.len()).sum();
+        for piece in 1..bytes.div_ceil(pieces::PIECE_BYTES) {
+            let place = records.get(listed.page_records as usize + piece);
+            start.extend(place.map(&mut read).transpose()?.unwrap_or_default());
         }
-        Ok(Ok(Run { records, ..run }))
+        start.truncate(bytes);
+        let mut pieces = start.chunks(pieces::PIECE_BYTES).enumerate();
+        let is_whole = start.len() == bytes && pieces.all(|(number, piece)| run.scatter(number, piece));
+        Ok(is_whole.then_some(Run { records, ..run }).ok_or(Damage::Disk(first)))
     }
 
     fn take_shape(&mut self, piece: &[u8], listed: ListedRun) -> bool {
         let Some(shape) = Shape::of(piece, listed) else { return false };
-        self.shape = shape;
-        self.make_room_for_pages();
+        self.make_room_for_guide(shape);
         self.filter = Filter::of_lines(shape.filter_lines as usize);
         self.filter.finish();
         if self.atlas_kind().is_some() {
             self.members = vec![Member::default(); shape.row_bytes as usize / size_of::<Member>()];
-        } else if self.is_history() {
+            self.overflows = vec![0; (shape.pages - shape.rows) as usize];
+        } else {
+            self.directory = Directory::zeroed(0..shape.pages as usize, shape.is_tagged());
+        }
+        if self.is_history() {
             self.prints = Prints::zeroed(shape.rows as usize);
         }
         true
     }
 
-    fn make_room_for_pages(&mut self) {
-        let pages = self.shape.pages as usize;
-        self.firsts = vec![0; pages];
-        self.checks = vec![0; pages];
-        if self.shape.form == Shape::TAGGED {
-            self.page_tags = PageTags::zeroed(pages);
+    fn make_room_for_guide(&mut self, shape: Shape) {
+        self.shape = shape;
+        self.guide = Directory::zeroed(shape.leaves(), shape.is_tagged());
+        if shape.is_tagged() {
+            self.tag_bits = TagBits::zeroed();
         }
     }
 
     fn scatter(&mut self, number: usize, piece: &[u8]) -> bool {
-        let Run { shape, firsts, checks, filter, prints, page_tags, members, .. } = self;
-        let arrays = &mut [
-            shape.as_mut_bytes(),
-            firsts.as_mut_bytes(),
-            checks.as_mut_bytes(),
+        let Run { shape, tag_bits, guide, directory, filter, prints, members, overflows, .. } = self;
+        let mut arrays = Vec::from([shape.as_mut_bytes(), tag_bits.0.as_mut_bytes()]);
+        arrays.extend(guide.arrays_mut());
+        arrays.extend(directory.arrays_mut());
+        arrays.extend([
             filter.lines.as_mut_bytes(),
             prints.starts.as_mut_bytes(),
             prints.bits.as_mut_bytes(),
             prints.next_bytes.as_mut_bytes(),
-            page_tags.bits.as_mut_bytes(),
-            page_tags.pages.as_mut_bytes(),
             members.as_mut_bytes(),
-        ];
-        pieces::scatter(arrays, number, piece)
+            overflows.as_mut_bytes(),
+        ]);
+        pieces::scatter(&mut arrays, number, piece)
     }
 
-    fn arrays(&self) -> [&[u8]; 10] {
-        [
-            self.shape.as_bytes(),
-            self.firsts.as_bytes(),
-            self.checks.as_bytes(),
+    fn arrays(&self) -> Vec<&[u8]> {
+        let mut arrays = Vec::from([self.shape.as_bytes(), self.tag_bits.0.as_bytes()]);
+        arrays.extend(self.guide.arrays());
+        arrays.extend(self.directory.arrays());
+        arrays.extend([
             self.filter.lines.as_bytes(),
             self.prints.starts.as_bytes(),
             self.prints.bits.as_bytes(),
             self.prints.next_bytes.as_bytes(),
-            self.page_tags.bits.as_bytes(),
-            self.page_tags.pages.as_bytes(),
             self.members.as_bytes(),
-        ]
+            self.overflows.as_bytes(),
+        ]);
+        arrays
     }
 
     /// Of a run that is finished.
     pub(super) fn is_history(&self) -> bool {
-        self.shape.filter_lines == 0 && self.shape.form == 0
+        self.shape.is_history()
     }
 
     /// None unless it is an atlas.
@@ -237,9 +268,9 @@ impl Run {
         self.shape.atlas_kind()
     }
 
-    /// Whether a start may leave it bare without an atlas. Each look-up then reads one of its pages (G46).
+    /// Whether a start may leave it bare without an atlas. Each look-up then reads a leaf and a page of it (G46).
     pub(super) fn is_large(&self, grain: &Grain) -> bool {
-        self.shape.form == Shape::TAGGED && self.shape.rows >= grain.atlas_entries.div_ceil(4)
+        self.shape.is_tagged() && self.shape.rows >= grain.large_rows()
     }
 
     /// Whether its filter or its fingerprints are in memory, and have this hash.
@@ -266,53 +297,43 @@ impl Run {
         pieces::check_of(&self.piece(number)) == self.piece_checks[number]
     }
 
-    /// Whether this is the run `id`, and its record of this number has another payload.
+    /// Whether this is the run `id`, and memory does not know this payload as that of its record with this number.
     pub(super) fn refutes(&self, id: u64, number: u64, payload: &[u8]) -> bool {
+        let is_known = |(number, block): (usize, &[u8])| match block.get(..PAGE_BYTES) {
+            Some(page) if self.atlas_kind().is_some() => Atlas(self).vouches_for(number, page),
+            Some(page) => self.directory.vouches_for(number, page) || self.guide.vouches_for(number, page),
+            None => false,
+        };
         self.id == id
             && match number.checked_sub(self.shape.page_records()) {
                 Some(piece) => self.piece_checks.get(piece as usize) != Some(&pieces::check_of(payload)),
                 None => {
-                    let mut pages = payload
-                        .chunks(BLOCK_BYTES)
-                        .zip(&self.checks[number as usize * self.shape.record_pages as usize..]);
-                    pages.any(|(block, check)| {
-                        block.get(..BLOCK_BYTES - HEADER_BYTES).map(check_of_page) != Some(*check)
-                    })
+                    let first = number as usize * self.shape.record_pages as usize;
+                    !(first..).zip(payload.chunks(BLOCK_BYTES)).all(is_known)
                 }
             }
     }
 
     pub(super) fn summary_bytes(&self) -> u64 {
-        (self.arrays().iter().map(|array| array.len()).sum::<usize>() + size_of_val(&self.records[..])) as u64
+        (self.arrays().iter().map(|array| array.len()).sum::<usize>() + self.records.bytes()) as u64
     }
 
     pub(super) fn listed(&self) -> ListedRun {
         let page_records = self.shape.page_records() as u32;
-        ListedRun { id: self.id, page_records, records: self.records.len() as u32 }
-    }
-
-    /// The pages that may hold these hashes. Rows of one hash may begin on the page before the first that it names.
-    pub(super) fn pages_of(&self, hashes: &RangeInclusive<u64>) -> Range<usize> {
-        let from: usize = self.firsts.partition_point(|first| first < hashes.start());
-        let within: usize = self.firsts[from..].iter().take_while(|first| *first <= hashes.end()).count();
-        from.saturating_sub(1)..from + within
+        ListedRun { id: self.id, page_records, records: self.records.count() as u32 }
     }
 
     /// Where the first of these pages lie: as many as are in one record.
     pub(super) fn place_of(&self, pages: &Range<usize>) -> Place {
         let together = self.shape.record_pages as usize;
-        let (record, within) = (self.records[pages.start / together], pages.start % together);
+        let (record, within) = (self.records.of(pages.start / together), pages.start % together);
         let bytes = (pages.len().min(together - within) * BLOCK_BYTES) as u32;
         Place { log: record.log, offset: record.offset + (within * BLOCK_BYTES) as u64, bytes }
     }
 
-    /// Checks the blocks that were read at `place`, whose first is this page.
-    pub(super) fn check(&self, page: usize, place: Place, blocks: &[u8]) -> Result<(), Damage> {
-        let mut pages =
-            blocks.chunks_exact(BLOCK_BYTES).map(|block| &block[HEADER_BYTES..]).zip(&self.checks[page..]);
-        let is_whole: bool = blocks.len() == place.bytes as usize
-            && pages.all(|(page, check)| check_of_page(page) == *check && has_its_rows(page));
-        is_whole.then_some(()).ok_or(Damage::Disk(place))
+    /// The leaf with this number, whose block has passed its check.
+    pub(super) fn leaf(&self, page: usize, block: &[u8]) -> Directory {
+        Directory::of_leaf(self.shape.pages_of_leaf(page), self.shape.is_tagged(), block)
     }
 }
 
@@ -322,8 +343,8 @@ mod tests {
 
     #[test]
     fn g19_every_flipped_bit_of_a_summary_is_found() {
-        let mut run =
-            Run { firsts: vec![1, 9], checks: vec![7, 8], filter: Filter::for_rows(5), ..Run::default() };
+        let directory = Directory { firsts: vec![1, 9], checks: vec![7, 8], ..Directory::default() };
+        let mut run = Run { directory, filter: Filter::for_rows(5), ..Run::default() };
         run.filter.add(9);
         run.filter.finish();
         let whole: Vec<u8> = run.piece(0);

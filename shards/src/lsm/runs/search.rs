@@ -2,6 +2,7 @@
 //! names on every page that may hold the hash. History comes last.
 //!
 //! It reads a bare run of changes whatever the hash. An atlas tells it which bare runs of history to read (G46).
+//! The pages of a bare run come after the leaf that has them (G49).
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -10,11 +11,13 @@ use core::ops::Range;
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
 
 use super::atlas::Atlas;
+use super::directory::Directory;
 use super::prints::{Print, word_of};
 use super::range::Snapshot;
 use super::row::Row;
 use super::run::{AtlasKind, Member, Run};
 use crate::Name;
+use crate::grain::Grain;
 use crate::lsm::disk::{Damage, Place};
 use crate::state::State;
 
@@ -47,6 +50,14 @@ impl Snapshot {
         of_kind.for_each(|run| run.prints.prefetch_bits(Print::of(hash)));
         runs.iter().rposition(|run| run.shape.tags.has(name) && run.matches(hash))
     }
+
+    /// A search ends in the run at this place. After a start that leaves all bare that it may, it needs about so many
+    /// more reads (G21).
+    pub(crate) fn late_reads_down_to(&self, run: usize, grain: &Grain) -> u64 {
+        let large = self.runs[run.max(self.history)..].iter().filter(|run| run.is_large(grain)).count();
+        let atlases = if run < self.history { self.atlases_of(AtlasKind::Rows).count() } else { 0 };
+        (2 * large + atlases) as u64
+    }
 }
 
 /// A search under way.
@@ -58,6 +69,11 @@ pub(crate) struct Search {
     /// What it reads, and the pages of that which are left. The last of them is read next.
     source: Source,
     pages: Range<usize>,
+    /// Of a bare run: the leaves that are left, and the one that was read last.
+    leaves: Range<usize>,
+    leaf: Directory,
+    /// False if no bare run has a row of the entity.
+    asks_bare: bool,
     /// The runs and the atlases below these are still to be considered.
     runs_left: usize,
     atlases_left: usize,
@@ -71,6 +87,8 @@ pub(crate) struct Search {
 #[derive(Clone, Copy, Debug)]
 enum Source {
     Run(usize),
+    /// A leaf of this run.
+    Leaf(usize),
     Atlas(usize),
 }
 
@@ -83,13 +101,23 @@ pub(crate) enum Sought<'a> {
 }
 
 impl Search {
-    pub(super) fn new(snapshot: &Snapshot, name: Name, unwritten: Option<Row<'_>>) -> Search {
+    pub(super) fn new(
+        snapshot: &Snapshot,
+        name: Name,
+        unwritten: Option<Row<'_>>,
+        asks_bare: bool,
+    ) -> Search {
+        // A row in a batch is younger than the start, and its entity had no other one then (G24).
+        let asks_bare = asks_bare && unwritten.is_none();
         Search {
             hash: snapshot.order.hash(&name),
             source: Source::Run(0),
             pages: 0..0,
+            leaves: 0..0,
+            leaf: Directory::default(),
+            asks_bare,
             runs_left: snapshot.runs.len(),
-            atlases_left: if snapshot.bare_tags.has(&name) { snapshot.atlases.len() } else { 0 },
+            atlases_left: if asks_bare { snapshot.atlases.len() } else { 0 },
             named: Vec::new(),
             snapshot: snapshot.clone(),
             name,
@@ -99,31 +127,49 @@ impl Search {
 
     /// The page that is to be read next. None if no run has the entity.
     pub(crate) fn next_page(&mut self) -> Option<Place> {
+        let hashes = self.hash..=self.hash;
         while self.pages.is_empty() {
+            if let Source::Run(run) | Source::Leaf(run) = self.source
+                && let Some(leaf) = self.leaves.next_back()
+            {
+                self.source = Source::Leaf(run);
+                self.pages = leaf..leaf + 1;
+                break;
+            }
             self.source = self.next_source()?;
-            self.pages = match self.source {
-                Source::Run(run) => self.snapshot.runs[run].pages_of(&(self.hash..=self.hash)),
-                Source::Atlas(atlas) => Atlas(&self.snapshot.atlases[atlas]).pages_of(self.hash),
-            };
+            match (self.source, self.read_run()) {
+                (Source::Atlas(_), atlas) => self.pages = Atlas(atlas).pages_of(self.hash),
+                (_, run) if run.is_bare => self.leaves = run.guide.pages_of(&hashes),
+                (_, run) => self.pages = run.directory.pages_of(&hashes),
+            }
         }
-        let source: &Run = match self.source {
-            Source::Run(run) => &self.snapshot.runs[run],
+        Some(self.read_run().place_of(&(self.pages.end - 1..self.pages.end)))
+    }
+
+    /// The run or the atlas that it reads, or has read last.
+    pub(super) fn read_run(&self) -> &Run {
+        match self.source {
+            Source::Run(run) | Source::Leaf(run) => &self.snapshot.runs[run],
             Source::Atlas(atlas) => &self.snapshot.atlases[atlas],
-        };
-        Some(source.place_of(&(self.pages.end - 1..self.pages.end)))
+        }
+    }
+
+    /// It has found its row. After a start that leaves all bare that it may, it would have needed so many more reads.
+    pub(super) fn late_reads(&self, grain: &Grain) -> u64 {
+        let Source::Run(run) = self.source else { return 0 };
+        self.snapshot.late_reads_down_to(run, grain)
     }
 
     fn next_source(&mut self) -> Option<Source> {
-        let Search { snapshot, name, hash, runs_left, atlases_left, named, unwritten, .. } = self;
+        let Search { snapshot, name, hash, asks_bare, runs_left, atlases_left, named, unwritten, .. } = self;
         let in_history = || unwritten.is_none().then(|| snapshot.history_with(name, *hash, *runs_left))?;
-        let run = snapshot.changes_with(name, *hash, *runs_left, true).or_else(in_history);
+        let run = snapshot.changes_with(name, *hash, *runs_left, *asks_bare).or_else(in_history);
         *runs_left = run.unwrap_or(0);
         if let Some(run) = run.or_else(|| named.pop()) {
             return Some(Source::Run(run));
         }
-        let may_help = |atlas: &Arc<Run>| {
-            unwritten.is_none() && atlas.atlas_kind() == Some(AtlasKind::Rows) && atlas.shape.tags.has(name)
-        };
+        let may_help =
+            |atlas: &Arc<Run>| atlas.atlas_kind() == Some(AtlasKind::Rows) && atlas.shape.tags.has(name);
         *atlases_left = snapshot.atlases[..*atlases_left].iter().rposition(may_help)?;
         Some(Source::Atlas(*atlases_left))
     }
@@ -136,16 +182,27 @@ impl Search {
     /// That page has come.
     pub(crate) fn take<'a>(&mut self, place: Place, block: &'a [u8]) -> Result<Sought<'a>, Damage> {
         let run = match self.source {
-            Source::Run(run) => run,
+            Source::Run(run) => &self.snapshot.runs[run],
+            Source::Leaf(run) => return self.take_leaf(run, place, block).map(|()| Sought::Elsewhere),
             Source::Atlas(atlas) => return self.take_atlas_page(atlas, block).map(|()| Sought::Elsewhere),
         };
-        self.snapshot.runs[run].check(self.pages.end - 1, place, block)?;
+        let directory = if run.is_bare { &self.leaf } else { &run.directory };
+        directory.check(self.pages.end - 1, place, block)?;
         self.pages.end -= 1;
         const NAME: usize = ENTITY_HEAD_BYTES - 1;
         let head: [u8; ENTITY_HEAD_BYTES] = Row::head(&self.name, 0);
         Ok(Row::all_of_block(block)
             .find(|row| row.0[..NAME] == head[..NAME])
             .map_or(Sought::Elsewhere, Sought::Found))
+    }
+
+    fn take_leaf(&mut self, at: usize, place: Place, block: &[u8]) -> Result<(), Damage> {
+        let run = &self.snapshot.runs[at];
+        run.guide.check(self.pages.start, place, block)?;
+        self.leaf = run.leaf(self.pages.start, block);
+        self.pages = self.leaf.pages_of(&(self.hash..=self.hash));
+        self.source = Source::Run(at);
+        Ok(())
     }
 
     fn take_atlas_page(&mut self, atlas: usize, block: &[u8]) -> Result<(), Damage> {

@@ -1,11 +1,12 @@
-//! A run on its way to the disk: rows into pages, pages into records, and then the summary.
+//! A run on its way to the disk: rows into pages, pages into records, and then the leaves and the summary.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use super::atlas::{Atlas, Entry};
 use super::filter::Filter;
-use super::page_tags::PageTags;
+use super::page_tags::TagBits;
 use super::prints::Prints;
 use super::row::{PAGE_BYTES, Row, check_of_page};
 use super::run::{AtlasKind, Member, Run, Shape};
@@ -39,7 +40,7 @@ pub(super) enum Finishing<Written = Box<Run>> {
 /// Begins the runs of one shard.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NewRuns {
-    pub(super) grain: Grain,
+    pub(crate) grain: Grain,
     /// The next run gets the id above this one.
     pub(crate) last_id: u64,
     /// Whether runs of changes tag their pages (G43). No program before version 9 reads such a run.
@@ -53,7 +54,7 @@ impl NewRuns {
         writer.run.filter = Filter::for_rows(rows);
         if self.tags_pages {
             writer.run.shape.form = Shape::TAGGED;
-            writer.run.page_tags = PageTags::zeroed(0);
+            writer.run.tag_bits = TagBits::zeroed();
         }
         writer
     }
@@ -80,7 +81,7 @@ impl NewRuns {
         let pages_max = if self.tags_pages { u32::MAX } else { Grain::SMALL_RECORD_PAGES };
         let shape = Shape { record_pages: self.grain.record_pages.min(pages_max), ..Shape::default() };
         Writer {
-            run: Run { id: self.last_id, shape, ..Run::default() },
+            run: Run { id: self.last_id, oldest_id: self.last_id, shape, ..Run::default() },
             of_merge,
             is_history: false,
             page_rows: self.grain.page_rows,
@@ -98,7 +99,7 @@ impl Writer {
     pub(super) fn has_room(&mut self, disk: &mut Disk) -> bool {
         while let Some(place) = self.under_way.front().and_then(|ticket| disk.take_written(*ticket)) {
             self.under_way.pop_front();
-            self.run.records.push(place);
+            self.run.records.push(place, 1);
         }
         self.under_way.len() < 3 * self.flushed_together()
     }
@@ -110,7 +111,7 @@ impl Writer {
 
     /// Where its first record lies, once that is known here.
     pub(super) fn first_place(&self) -> Option<Place> {
-        self.run.records.first().copied()
+        self.run.records.get(0)
     }
 
     /// The next row, whose hash is not below any before it.
@@ -121,7 +122,7 @@ impl Writer {
             self.end_page();
         }
         if self.rows == 0 {
-            self.begin_page(hash, disk);
+            self.begin_page_of_rows(hash, disk);
         }
         self.record.extend_from_slice(row.0);
         self.rows += 1;
@@ -129,18 +130,27 @@ impl Writer {
             self.run.prints.push(hash);
         } else {
             self.run.filter.add(hash);
-            self.run.page_tags.add(&row.name());
+            if let Some(bits) = self.run.directory.tags.last_mut() {
+                *bits |= self.run.tag_bits.assign(&row.name());
+            }
         }
         self.run.shape.rows += 1;
         self.run.shape.row_bytes += row.0.len() as u64;
         self.run.shape.tags.add(&row.name());
     }
 
-    /// The next page of an atlas, whose bucket is not below any before it.
-    pub(super) fn push_atlas_page(&mut self, bucket: u64, entries: &[u8], disk: &mut Disk) {
-        self.begin_page(bucket, disk);
-        self.record.extend_from_slice(entries);
-        self.seal_page();
+    /// The next bucket of an atlas, with so many entries on a page at most.
+    pub(super) fn push_bucket(&mut self, entries: &[Entry], page_entries: usize, disk: &mut Disk) {
+        let bucket = self.run.shape.rows;
+        for (at, entries) in
+            entries.chunks(page_entries).chain(entries.is_empty().then_some(entries)).enumerate()
+        {
+            self.begin_page(disk);
+            self.record.extend(Atlas(&self.run).encode(self.run.shape.pages as usize, entries));
+            self.run.shape.pages += 1;
+            self.run.overflows.extend((at > 0).then_some(bucket));
+        }
+        self.run.shape.rows += 1;
     }
 
     /// One step behind the last row.
@@ -149,20 +159,18 @@ impl Writer {
             return Finishing::Waits;
         }
         if !core::mem::replace(&mut self.is_closed, true) {
-            if self.rows > 0 {
-                self.end_page();
-            }
-            if !self.record.is_empty() {
-                self.give_record(disk);
-            }
-            if self.is_history {
-                self.run.prints.finish();
-            }
-            self.run.filter.finish();
-            self.run.shape.filter_lines = self.run.filter.lines.len() as u64;
-            self.run.firsts.shrink_to_fit();
-            self.run.checks.shrink_to_fit();
-            self.run.page_tags.pages.shrink_to_fit();
+            self.close();
+        }
+        let leaves = self.run.shape.leaves();
+        let unwritten = leaves.start + self.run.guide.firsts.len()..leaves.end;
+        for leaf in unwritten.clone().take(STEP_LEAVES) {
+            self.push_leaf(leaf, disk);
+        }
+        if unwritten.len() > STEP_LEAVES {
+            return Finishing::Moved;
+        }
+        if !self.record.is_empty() {
+            self.give_record(disk);
         }
         let (given, all) = (self.run.piece_checks.len(), self.run.pieces());
         if given < all {
@@ -184,34 +192,60 @@ impl Writer {
         self.under_way.iter().for_each(|ticket| disk.forget(*ticket));
     }
 
-    fn begin_page(&mut self, hash: u64, disk: &mut Disk) {
+    fn close(&mut self) {
+        if self.rows > 0 {
+            self.end_page();
+        }
+        if self.is_history {
+            self.run.prints.finish();
+        }
+        self.run.filter.finish();
+        self.run.shape.filter_lines = self.run.filter.lines.len() as u64;
+        self.run.directory.shrink_to_fit();
+        self.run.guide.first_page = self.run.shape.leaves().start;
+    }
+
+    fn push_leaf(&mut self, page: usize, disk: &mut Disk) {
+        let leaf = self.run.directory.part(self.run.shape.pages_of_leaf(page));
+        self.begin_page(disk);
+        self.record.extend([0; 2]);
+        self.record.extend(leaf.arrays().concat());
+        let check = self.seal_page();
+        self.run.guide.add_leaf(&leaf, check);
+    }
+
+    fn begin_page(&mut self, disk: &mut Disk) {
         let together = self.run.shape.record_pages as usize;
         if self.record.len().div_ceil(BLOCK_BYTES) == together {
             self.give_record(disk);
         }
         self.record.reserve_exact(together * BLOCK_BYTES - self.record.len());
         self.page = self.record.len().next_multiple_of(BLOCK_BYTES);
-        self.record.resize(self.page + 2, 0);
-        assert!(
-            !self.is_closed && self.run.firsts.last() <= Some(&hash),
-            "a row of run {} is late",
-            self.run.id
-        );
-        self.run.firsts.push(hash);
-        self.run.page_tags.begin_page();
+        self.record.resize(self.page, 0);
+    }
+
+    fn begin_page_of_rows(&mut self, hash: u64, disk: &mut Disk) {
+        self.begin_page(disk);
+        self.record.extend([0; 2]);
+        let Run { id, shape, directory, .. } = &mut self.run;
+        assert!(!self.is_closed && directory.firsts.last() <= Some(&hash), "a row of run {id} is late");
+        directory.firsts.push(hash);
+        directory.tags.extend(shape.is_tagged().then_some(0));
     }
 
     fn end_page(&mut self) {
         let length = (self.record.len() - self.page - 2) as u16;
         self.record[self.page..][..2].copy_from_slice(&length.to_le_bytes());
-        self.seal_page();
+        let check = self.seal_page();
+        self.run.directory.checks.push(check);
+        self.run.shape.pages += 1;
         self.rows = 0;
     }
 
-    fn seal_page(&mut self) {
+    /// Returns its check.
+    fn seal_page(&mut self) -> u32 {
         self.record.resize(self.page + PAGE_BYTES, 0);
-        self.run.checks.push(check_of_page(&self.record[self.page..]));
-        self.run.shape.pages += 1;
+        check_of_page(&self.record[self.page..])
     }
 
     fn give_record(&mut self, disk: &mut Disk) {
@@ -220,7 +254,7 @@ impl Writer {
     }
 
     fn give(&mut self, payload: Vec<u8>, is_last: bool, disk: &mut Disk) {
-        let number: usize = self.run.records.len() + self.under_way.len();
+        let number: usize = self.run.records.count() + self.under_way.len();
         let flush: bool = is_last || (number + 1).is_multiple_of(self.flushed_together());
         self.under_way.push_back(disk.write(self.of_merge, (self.run.id, number as u64), flush, payload));
     }
@@ -228,3 +262,6 @@ impl Writer {
 
 /// Pages of one flush, where the records are full.
 const FLUSHED_PAGES: u32 = 256;
+
+/// Leaves that one step writes.
+const STEP_LEAVES: usize = 16;

@@ -4,11 +4,13 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::ops::{Range, RangeInclusive};
 
+use assize_wire::LogicVersions;
 use assize_wire::checkpoint::ListedRun;
 use proptest::prelude::*;
 use zerocopy::IntoBytes;
 
-use super::{Listed, Model, Shelved, grain, name, total_of};
+use super::starts::RARE;
+use super::{DOMAIN, Listed, Model, Shelved, grain, name, total_of};
 use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
 use crate::lsm::runs::{KeyTables, Member, NewFilter, Run};
@@ -142,6 +144,9 @@ proptest! {
                     }
                     saved = Some((shelved.checkpoint(), model.clone()));
                 }
+                if at == 45 {
+                    shelved.store.entities.runs.note_active();
+                }
                 if let Some(index) = awaited.take_if(|_| at == comes_at) {
                     shelved.complete(index);
                 }
@@ -160,6 +165,7 @@ proptest! {
             let Late { shelved: mut started, index, .. } = shelved.started_late(&listed, &shelved.memos);
             bare_runs += started.store.entities.runs.now().bare_runs();
             started.check();
+            prop_assert_eq!(&started.walk(), &saved);
             for id in 0..200 {
                 prop_assert_eq!(started.get(id), saved.get(&id).cloned());
                 started.tend();
@@ -189,7 +195,8 @@ fn g45_g46_an_old_shard_has_few_atlases_and_its_look_ups_read_one_page_of_each()
     let absent = started.reads_for(100_000..101_000, |_| None);
     assert!((1000 * atlases..1020 * atlases).contains(&absent), "{absent} reads of {atlases} atlases");
     let present = started.reads_for(5000..6000, added);
-    assert!(present <= 1020 * (atlases + 1), "{present} reads of {atlases} atlases");
+    // The row's own page comes after its leaf (G49).
+    assert!(present <= 1020 * (atlases + 2), "{present} reads of {atlases} atlases");
 
     started.add(60_000..63_000);
     started.complete(index);
@@ -210,6 +217,8 @@ fn g46_a_start_reads_little_of_a_large_summary() {
         assert_eq!(shelved.store.counts().atlases, u64::from(!has_merged));
         let Late { shelved: mut started, bytes_read, .. } = shelved.started_late(&listed, &[]);
         assert!(bytes_read < 150_000, "{bytes_read} bytes");
+        let held = started.store.counts().summary_bytes;
+        assert!(held < 2000, "G49: {held} bytes stand for {} pages", 150_000 / 200);
         started.reads_for(0..100, added);
         shelved.store.purge();
     }
@@ -249,10 +258,105 @@ fn g47_no_memo_hides_a_row_that_a_later_merge_has_dropped() {
     shelved.store.purge();
     shelved.checkpoint();
     shelved.add(100..200);
+    // These memos are still about the runs of the first checkpoint, and the later ones are not.
+    shelved.reads_for(0..40, |_| None);
+    shelved.checkpoint();
+    shelved.store.entities.runs.note_active();
     let memos = shelved.memos.len();
     shelved.reads_for(0..40, |_| None);
     assert!(shelved.memos.len() > memos + 20);
     shelved.started_late(&listed, &shelved.memos).shelved.reads_for(0..40, added);
+}
+
+#[test]
+fn g47_memos_count_on_both_sides_of_a_full_merge_until_its_checkpoint_is_active() {
+    let mut shelved = Shelved::of_large_pages(2000);
+    shelved.add(0..2500);
+    shelved.store.purge();
+    let count = shelved.begin_checkpoint();
+    let before = shelved.end_checkpoint(count);
+    (10_000..11_000).for_each(|id| assert_eq!(shelved.get(id), None));
+    assert_eq!(shelved.store.counts().full_merges, 0);
+    shelved.tend();
+    assert_eq!(shelved.store.counts().full_merges, 1);
+    shelved.store.entities.runs.note_active();
+    shelved.reads_for(11_000..12_000, |_| None);
+    let after = shelved.checkpoint();
+    shelved.store.entities.runs.note_active();
+    shelved.reads_for(12_000..13_000, |_| None);
+    let reads = |listed, ids| shelved.started_late(listed, &shelved.memos).shelved.reads_for(ids, |_| None);
+    assert_eq!([reads(&before, 10_000..12_000), reads(&after, 10_000..12_500)], [0, 0]);
+    assert!(reads(&before, 12_000..12_500) >= 500, "no start begins there any more");
+}
+
+#[test]
+fn g21_g47_a_load_counts_the_reads_of_a_late_replay_unless_a_memo_spares_them() {
+    let mut shelved = Shelved::of_large_pages(8000);
+    shelved.add(0..2500);
+    shelved.store.purge();
+    shelved.checkpoint();
+    shelved.add(2500..4000);
+    let listed = shelved.checkpoint();
+    for (ids, late_reads) in [(0..1000, 2000), (3000..4000, 0)] {
+        let before = shelved.store.entities.cache.counts.late_reads;
+        for id in ids.clone() {
+            shelved.store.entities.warm(&[name(id)]);
+            shelved.tend();
+        }
+        assert_eq!(shelved.store.entities.cache.counts.late_reads - before, late_reads);
+        shelved.reads_for(100_000..102_048, |_| None);
+        let read = shelved.started_late(&listed, &shelved.memos).shelved.reads_for(ids, added);
+        assert!((1000..=1020 + late_reads).contains(&read), "{read} reads");
+    }
+    shelved.store.budget.grain.checkpoint_entities = 8000;
+    assert_eq!(shelved.store.replay_hundredths(), 50, "2,000 loads and 2,000 further reads");
+
+    let before = (shelved.store.entities.cache.counts.late_reads, shelved.memos.len());
+    shelved.reads_for(0..4000, added);
+    let after = (shelved.store.entities.cache.counts.late_reads, shelved.memos.len());
+    assert_eq!(after, before, "no replay repeats the loads of a client's reads");
+}
+
+#[test]
+fn g43_g49_a_walk_for_a_rare_kind_reads_few_leaves_of_a_bare_run() {
+    let mut shelved = Shelved::charting(Grain { atlas_entries: 4000, ..grain(1 << 20, u64::MAX) });
+    let rare = Model::from_iter((RARE..RARE + 5).map(|id| (id, vec![1])));
+    (0..6000).for_each(|id| shelved.put(id, added(id).as_deref()));
+    rare.iter().for_each(|(id, state)| shelved.put(*id, Some(state)));
+    shelved.store.purge();
+    shelved.checkpoint();
+    let listed = shelved.checkpoint();
+    let mut started = shelved.started_late(&listed, &[]).shelved;
+    assert_eq!(started.store.entities.runs.now().bare_runs(), 1);
+    let (found, pages) = started.walk_rare();
+    assert!(found == rare && pages <= 4 * rare.len(), "{found:?} on {pages} pages");
+}
+
+#[test]
+fn g3_g49_a_damaged_leaf_or_page_of_a_bare_run_is_damage_and_never_an_absent_entity() {
+    let mut shelved = Shelved::of_large_pages(400);
+    shelved.add(0..150);
+    shelved.store.purge();
+    shelved.checkpoint();
+    let listed = shelved.checkpoint();
+    let (place, pages) = &shelved.records[&listed.runs[0].id][0];
+    assert_eq!(pages.len().div_ceil(BLOCK_BYTES), 2, "a page of rows, and its leaf");
+    for (page, walks) in [(0, false), (1, false), (0, true), (1, true)] {
+        let mut started = shelved.started_late(&listed, &[]).shelved;
+        started.log[place.offset as usize + page * BLOCK_BYTES + HEADER_BYTES + 9] ^= 0x80;
+        if walks {
+            started.store.handle_scan(0, DOMAIN, 0, &LogicVersions::NONE);
+        } else {
+            started.store.entities.reach(&name(7)).unwrap();
+        }
+        while started.serve()
+            | started.store.serve_scans(&LogicVersions::NONE)
+            | !started.store.disk.reads.is_empty()
+        {}
+        assert!(started.store.entities.find(&name(7)).is_none_or(|at| started.store.entities.is_loading(at)));
+        assert!(started.store.poll_scanned().is_none());
+        assert!(matches!(started.store.poll_damage(), Some(Damage::Disk(_))), "page {page}");
+    }
 }
 
 #[test]

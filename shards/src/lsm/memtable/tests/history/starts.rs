@@ -14,7 +14,7 @@ use crate::lsm::runs::{NotInOrder, PartRuns, Reading, Row, Tags, Total};
 use crate::state::State;
 
 /// The top byte of the ids of a rare kind.
-const RARE: u128 = 3 << 120;
+pub(super) const RARE: u128 = 3 << 120;
 
 impl Shelved {
     /// Its entities are no history.
@@ -69,17 +69,19 @@ impl Shelved {
     }
 
     /// The entities of the rare kind in its runs, and how many pages it has read for them.
-    fn walk_rare(&mut self) -> (Model, usize) {
+    pub(super) fn walk_rare(&mut self) -> (Model, usize) {
         let tags = Tags::of(&core::array::from_fn(|tag| tag == 3));
         let mut found = Model::new();
         let mut pages = 0;
         let mut next = Some(0);
         while let Some(from) = next {
             let range = self.store.entities.runs.now().read_tagged(from, tags);
-            pages += range.places().map(|place| place.bytes as usize / BLOCK_BYTES).sum::<usize>();
             let mut reading = Reading::begin(range, &mut self.store.disk);
-            self.serve();
-            assert!(reading.poll(&mut self.store.disk));
+            while !reading.poll(&mut self.store.disk) {
+                let reads = &self.store.disk.reads;
+                pages += reads.iter().map(|read| read.place.bytes as usize / BLOCK_BYTES).sum::<usize>();
+                assert!(self.serve());
+            }
             let rare = reading.range.rows().into_iter().filter(|(_, row)| row.name().id().0 >= RARE);
             found.extend(rare.filter_map(|(_, row)| Some((row.name().id().0, row.state().get()?.to_vec()))));
             next = reading.range.next_hash();
