@@ -50,15 +50,17 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(healing.rejoin, healing.flips, healing.holds, archive.following, archive.requests, archive.restore),
     *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, frozen.frozen, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),
-    *(absence.absence, absence.replacement, ledger.restoration, ages.ages),
+    *(absence.absence, absence.replacement, ledger.restoration, ages.ages, ages.tpcc_ages),
     *(modules.modules, modules.looping, modules.typescript, modules.trying),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
-ONCE = {"ages", "soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
+ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
 ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "frozen", "requests", "restore", "sweep", "absence", "replacement", "restoration"}
+ONCE |= {"ages", "tpcc_ages"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
-BUILDS |= dict.fromkeys(["tpcc", "ledger", "ages", "absence", "replacement", "restoration", "flood", "sweep"], "--bins --example applications")
+BUILDS |= dict.fromkeys(["tpcc", "ledger", "absence", "replacement", "restoration", "flood", "sweep"], "--bins --example applications")
+BUILDS |= dict.fromkeys(["ages", "tpcc_ages"], BUILDS["ledger"])
 BUILDS |= dict.fromkeys(["modules", "looping", "typescript", "trying"], "--bins --example applications --features compiler")
 
 Results = dict[tuple[str, bool], list[Figures]]

@@ -47,6 +47,11 @@ impl Budget {
         }
     }
 
+    /// Whoever gives all memory may have no disk.
+    pub(crate) fn has_disk(&self) -> bool {
+        self.keys < Budget::ALL.keys || self.entities < Budget::ALL.entities
+    }
+
     /// What a record of the cache takes: itself, its share of the index and of the notes beside it, and of the rows
     /// that wait to be written.
     #[must_use]

@@ -53,7 +53,7 @@ impl Grain {
     /// So many pages fit the smallest segment. No record has more before version 9.
     pub(crate) const SMALL_RECORD_PAGES: u32 = 16;
 
-    /// Pages of a record in a log with such segments. Larger records make for larger leaves, and a smaller guide (G49).
+    /// Pages of a record in a log with such segments. Larger records make for larger folios, and a smaller guide (G49).
     #[must_use]
     pub const fn record_pages_max(segment_bytes: u64) -> u32 {
         if segment_bytes >= 16 << 20 { 64 } else { Grain::SMALL_RECORD_PAGES }

@@ -200,8 +200,8 @@ impl Shard {
     /// From now on it has these domains. They include all that the slots under way need (Z7).
     pub fn adopt(&mut self, domains: Arc<DomainRegistry>) {
         self.store.fit_domains(&domains);
-        if self.store.reaches {
-            self.warden.limit_hot_keys(&self.store.budget);
+        if self.store.reaches && self.store.budget.has_disk() {
+            self.warden.limit_hot_keys(&self.store.budget.grain);
         }
         if self.rules.domains.fuel_gauge().is_none() {
             self.timers.ask_again();
@@ -252,11 +252,16 @@ impl Shard {
         if domains.meets_modules(&config.logic) {
             store.allow_large_states();
         }
-        let mut warden =
-            Warden::within(&config.budget, config.warden_capacity, config.ttl_ns, config.body_seed);
         // Modules may not be loaded yet, so it expects that they reach.
-        if store.reaches || domains.meets_modules(&config.logic) {
-            warden.limit_hot_keys(&config.budget);
+        let limits_keys = (store.reaches || domains.meets_modules(&config.logic)) && config.budget.has_disk();
+        if limits_keys {
+            // A start clears the index of the whole ring.
+            store.budget.keys = store.budget.keys.min(store.budget.grain.hot_keys.max(Budget::KEYS_MIN));
+        }
+        let mut warden =
+            Warden::within(&store.budget, config.warden_capacity, config.ttl_ns, config.body_seed);
+        if limits_keys {
+            warden.limit_hot_keys(&store.budget.grain);
         }
         Shard {
             rules: Rules {

@@ -138,7 +138,7 @@ pub enum Entry {
         slot: Slot,
     },
     /// From version 9: the payload lists the records of the segments `first .. next` of the same log (G48).
-    Volume {
+    Tome {
         /// The first of them.
         first: SegmentId,
         /// The one behind the last.
@@ -174,7 +174,7 @@ pub enum RecordKind {
     /// A memo for a replay.
     Memo,
     /// A list of the records of several segments.
-    Volume,
+    Tome,
 }
 
 /// Accepted-through: every slot up to `slot` is accepted here, the last under `ballot`. Compared in that order.
@@ -263,7 +263,7 @@ impl Entry {
             Entry::Table { .. } => RecordKind::Table,
             Entry::Contents { .. } => RecordKind::Contents,
             Entry::Memo { .. } => RecordKind::Memo,
-            Entry::Volume { .. } => RecordKind::Volume,
+            Entry::Tome { .. } => RecordKind::Tome,
         }
     }
 
@@ -292,7 +292,7 @@ impl fmt::Display for RecordKind {
             RecordKind::Table => "table of cold keys",
             RecordKind::Contents => "segment's contents",
             RecordKind::Memo => "memo for a replay",
-            RecordKind::Volume => "volume of contents",
+            RecordKind::Tome => "tome of contents",
         })
     }
 }
@@ -423,7 +423,7 @@ impl RecordHeader {
         Ok(header)
     }
 
-    /// The same for a header that contents or a volume have, wherever it says that it lies.
+    /// The same for a header that contents or a tome have, wherever it says that it lies.
     pub(crate) fn decode_listed(
         identity: &LogIdentity,
         row: &[u8; RECORD_HEADER_BYTES],
@@ -468,7 +468,7 @@ impl RecordHeader {
             }
             Entry::Contents { segment } => (Hash::ZERO, ShardId(0), segment.0, 0),
             Entry::Memo { shard, slot } => (Hash::ZERO, shard, slot.0, 0),
-            Entry::Volume { first, next } => (Hash::ZERO, ShardId(0), first.0, next.0),
+            Entry::Tome { first, next } => (Hash::ZERO, ShardId(0), first.0, next.0),
             Entry::Idle | Entry::Start => (Hash::ZERO, ShardId(0), 0, 0),
         };
         if self.digest != 0 {
@@ -522,7 +522,7 @@ impl RawHeader {
             }
             11 => Entry::Contents { segment: SegmentId(first.0) },
             12 => Entry::Memo { shard, slot: first },
-            13 => Entry::Volume { first: SegmentId(first.0), next: SegmentId(self.last.get()) },
+            13 => Entry::Tome { first: SegmentId(first.0), next: SegmentId(self.last.get()) },
             _ => return None,
         })
     }
@@ -686,7 +686,7 @@ fn kind_code(kind: RecordKind) -> u8 {
         RecordKind::Table => 10,
         RecordKind::Contents => 11,
         RecordKind::Memo => 12,
-        RecordKind::Volume => 13,
+        RecordKind::Tome => 13,
     }
 }
 

@@ -219,8 +219,7 @@ impl CorePlan {
         let mut budget =
             config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());
         budget.grain.record_pages = Grain::record_pages_max(identity.segment_bytes);
-        budget.grain.atlas_entries =
-            budget.grain.atlas_entries.div_ceil(config.rehearsal.age_factor.get().into());
+        budget.grain.atlas_entries = budget.grain.atlas_entries.div_ceil(config.rehearsal.age_factor);
         let mut shards: Vec<Shard> = Vec::new();
         let mut late_loads = Vec::new();
         for shard in &owned {

@@ -237,12 +237,9 @@ impl Warden {
         }
     }
 
-    /// From now on its next start is to be short, whatever its budget is (G50). Whoever gives all memory may have no
-    /// disk.
-    pub(crate) fn limit_hot_keys(&mut self, budget: &Budget) {
-        if budget.keys < Budget::ALL.keys || budget.entities < Budget::ALL.entities {
-            self.hot_max = budget.grain.hot_keys.into();
-        }
+    /// From now on its next start is to be short, however large its ring is (G50).
+    pub(crate) fn limit_hot_keys(&mut self, grain: &Grain) {
+        self.hot_max = grain.hot_keys.into();
     }
 
     /// So many keys stay in the ring.

@@ -301,16 +301,15 @@ mod tests {
     use assize_wire::event::encode_event;
 
     use super::*;
+    use crate::Grain;
     use crate::lsm::disk::Place;
     use crate::warden::Look;
-    use crate::{Budget, Grain};
 
     #[test]
     fn g50_keys_turn_cold_beside_a_large_ring_and_a_start_takes_them_up_so() {
-        let budget = Budget { keys: 100_000, grain: Grain { hot_keys: 100, ..Grain::USUAL }, ..Budget::ALL };
-        for (budget, cold) in [(budget, 910), (Budget { keys: u32::MAX, ..budget }, 0)] {
-            let mut warden = Warden::within(&budget, 50_000, 1000, 1);
-            warden.limit_hot_keys(&budget);
+        for (hot_keys, cold) in [(100, 910), (u32::MAX, 0)] {
+            let mut warden = Warden::new(50_000, 1000, 1);
+            warden.limit_hot_keys(&Grain { hot_keys, ..Grain::USUAL });
             assert_eq!([100, 101].map(|keys| warden.restores_cold(keys)), [false, cold > 0]);
             warden.begin(Slot(1), StreamTime(1));
             for key in (0..1000).map(EventKey) {

@@ -25,7 +25,7 @@ use seen::Seen;
 /// it is logged, unless its logic is switched in between. RDMA needs a device, so `tests/lab/rdma.py` moves its series.
 /// A sweep has series only while it is under way, and `applications/sweeps.rs` looks at those.
 /// No built-in domain has history, so `applications/history.rs` counts the ledger's.
-/// An index comes late only beyond 100 million rows, so `bench/run ages` moves that series.
+/// Nor does an index come late without it. `applications/late.rs` waits for one, and `bench/run ages` holds one back.
 const NOT_MOVED: [&str; 9] = [
     "assize_sweep_done_percent",
     "assize_sweep_stuck",

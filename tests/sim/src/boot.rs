@@ -23,7 +23,7 @@ pub(crate) struct Boot {
     pub(crate) published: u64,
     /// The indexes that are still to be read, and for how many runs of a core the next one waits (G46).
     pub(crate) late_loads: Vec<LateLoad>,
-    late_for: u64,
+    pub(crate) late_for: u64,
 }
 
 impl Replica {

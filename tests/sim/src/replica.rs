@@ -64,6 +64,8 @@ pub struct Seen {
     pub taken_over: u64,
     /// Take-overs in which peers have refused a record more than once.
     pub copies_refused: u64,
+    /// Notices that a peer waits for the late index (G49).
+    pub copies_waited: u64,
     /// Starts from a checkpoint.
     pub from_checkpoint: u64,
     /// Starts in which the power failed while the logs were read.

@@ -166,7 +166,7 @@ impl SegmentReader for DataDirectory {
     }
 
     fn flush_from(&mut self, log: LogId, first: SegmentId) -> Result<(), DeviceError> {
-        for (segment, _) in self.segments(log)?.into_iter().filter(|(segment, _)| *segment >= first) {
+        for segment in segment_ids_in(&self.root, log)?.into_iter().filter(|segment| *segment >= first) {
             let (place, id) = (Place::Segment(log, segment), self.operation());
             let path = place.path(&self.root);
             let flush = || {
@@ -184,7 +184,7 @@ impl SegmentReader for DataDirectory {
         let folder = log_path(&self.root, log);
         let names = || sync_directory(&folder).and_then(|()| sync_directory(&self.root));
         names().map_err(|error| device_error(&error, "flushing", &folder))?;
-        for (segment, _) in self.segments(log)? {
+        for segment in segment_ids_in(&self.root, log)? {
             self.tell(|| DiskEvent::NameDurable { place: Place::Segment(log, segment) });
         }
         Ok(())
@@ -365,23 +365,25 @@ pub(crate) fn logs_in(root: &Path) -> Result<Vec<LogId>, DeviceError> {
 
 /// A log's segments with their bytes, ascending; none if it has no folder.
 pub(crate) fn segments_in(root: &Path, log: LogId) -> Result<Vec<(SegmentId, u64)>, DeviceError> {
+    let mut segments = Vec::new();
+    for segment in segment_ids_in(root, log)? {
+        let path = segment_path(root, log, segment);
+        // A replica that runs may have recycled this one just now. The others are still there.
+        let found = unless_absent(outlast(|| std::fs::metadata(&path)));
+        let found = found.map_err(|error| device_error(&error, "listing", &log_path(root, log)))?;
+        segments.extend(found.map(|file| (segment, file.len())));
+    }
+    Ok(segments)
+}
+
+/// The same without their lengths. An old log has many thousand files, and a start asks each of them only once.
+fn segment_ids_in(root: &Path, log: LogId) -> Result<Vec<SegmentId>, DeviceError> {
     let folder = log_path(root, log);
-    let list = || {
-        let mut segments = Vec::new();
-        for name in names_in(&folder)? {
-            if let Some(number) =
-                name.strip_prefix("segment-").and_then(|hex| u64::from_str_radix(hex, 16).ok())
-            {
-                // A replica that runs may have recycled this one just now. The others are still there.
-                let found = unless_absent(outlast(|| std::fs::metadata(folder.join(&name))))?;
-                segments.extend(found.map(|file| (SegmentId(number), file.len())));
-            }
-        }
-        segments.sort_unstable();
-        Ok(segments)
-    };
-    let listed = unless_absent(list()).map_err(|error| device_error(&error, "listing", &folder))?;
-    Ok(listed.unwrap_or_default())
+    let names = unless_absent(names_in(&folder)).map_err(|error| device_error(&error, "listing", &folder))?;
+    let id_of = |name: String| u64::from_str_radix(name.strip_prefix("segment-")?, 16).ok().map(SegmentId);
+    let mut segments: Vec<SegmentId> = names.into_iter().flatten().filter_map(id_of).collect();
+    segments.sort_unstable();
+    Ok(segments)
 }
 
 /// A copy of the superblock. One cut short by a crash at its creation reads as what is there, then zeros: not valid,

@@ -99,7 +99,7 @@ pub struct LogStart {
     pub unlisted: Vec<Contents>,
     /// Where the contents of the others lie.
     pub listed: Vec<(SegmentId, RecordLocation)>,
-    /// Of those of them that no volume has, the headers that one is to get (G48).
+    /// Of those of them that no tome has, the headers that one is to get (G48).
     pub unbound: Vec<Vec<RecordHeader>>,
     /// Accepted-through as recovered.
     pub mark: Mark,

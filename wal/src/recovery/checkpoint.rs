@@ -74,7 +74,7 @@ impl RecoveredRun {
         self.extents.iter().flat_map(|extent| (0..extent.records).map(|number| extent.location(number)))
     }
 
-    /// Its next record lies there, behind so many that a volume has omitted.
+    /// Its next record lies there, behind so many that a tome has omitted.
     fn push(&mut self, location: RecordLocation, omitted: u64) {
         match self.extents.last_mut().filter(|last| last.location(last.records + omitted) == location) {
             Some(last) => last.records += omitted + 1,

@@ -214,9 +214,9 @@ pub struct RecoveredLog {
     pub unlisted: Vec<Contents>,
     /// Where the contents of the others lie.
     pub listed: Vec<(SegmentId, RecordLocation)>,
-    /// Of those of them that no volume has, the headers that one is to get (G48).
+    /// Of those of them that no tome has, the headers that one is to get (G48).
     pub unbound: Vec<Vec<RecordHeader>>,
-    /// Segments of which only the contents were read, or a volume.
+    /// Segments of which only the contents were read, or a tome.
     pub segments_skipped: u64,
     /// Whole records read, or listed in those contents.
     pub records: u64,

@@ -60,10 +60,10 @@ pub struct LogScan {
     pub(super) spoiled: Vec<(usize, u64)>,
     /// It was read as a start reads it: by contents, where it has them (G20).
     pub skims: bool,
-    /// The segments of which only the contents were read, or a volume, ascending.
+    /// The segments of which only the contents were read, or a tome, ascending.
     pub skipped: Vec<SegmentId>,
-    /// The first segment of each of those volumes (G48).
-    pub volumes: Vec<SegmentId>,
+    /// The first segment of each of those tomes (G48).
+    pub tomes: Vec<SegmentId>,
 }
 
 /// A whole record.
@@ -77,7 +77,7 @@ pub struct ScannedRecord {
     pub payload: Box<[u8]>,
     /// The stripes that an accept encloses (L12).
     pub enclosed: Box<[assize_wire::StripeId]>,
-    /// So many like records of its run lie right before it, and a volume has left them out (G48).
+    /// So many like records of its run lie right before it, and a tome has left them out (G48).
     pub omitted: u64,
 }
 
@@ -227,7 +227,7 @@ pub(super) fn scan(
         spoiled: Vec::new(),
         skims,
         skipped: Vec::new(),
-        volumes: Vec::new(),
+        tomes: Vec::new(),
     };
     if skims {
         scanner.skim(&mut scan, &sizes);

@@ -4,7 +4,7 @@
 //! 1. The cut's segment has no contents yet, and is scanned. It holds the contents of the segment before it.
 //! 2. Those list every record of that segment, and so the contents of the next older one.
 //! 3. A segment whose contents are missing or damaged is scanned, and the walk goes on.
-//! 4. Where the walk has met a volume that ends with the next segment, it reads that in place of contents (G48).
+//! 4. Where the walk has met a tome that ends with the next segment, it reads that in place of contents (G48).
 //!
 //! Everything below the cut was durable and whole once. The scrubber finds what has decayed there since (G19).
 
@@ -20,9 +20,9 @@ use crate::follow::read_record;
 use crate::header::{Entry, LogIdentity, RecordHeader};
 use crate::log::LogEnd;
 use crate::operation::SegmentId;
-use crate::volume::{self, headers_in_volume};
+use crate::tome::{self, headers_in_tome};
 
-/// The records of some segments: as contents or a volume list them, or as a scan has found them.
+/// The records of some segments: as contents or a tome list them, or as a scan has found them.
 struct Listed {
     rows: Vec<u8>,
     headers: Vec<RecordHeader>,
@@ -41,8 +41,7 @@ impl Scanner<'_> {
                 // The twin of an accept needs the scan's care (P2).
                 let is_plain: bool = header.entry.copies() == 1 && header.incarnation >= incarnation;
                 let last = scan.records.last();
-                let omitted =
-                    last.and_then(|last| volume::records_between(&last.header, &header)).unwrap_or(0);
+                let omitted = last.and_then(|last| tome::records_between(&last.header, &header)).unwrap_or(0);
                 if !is_plain || omitted == 0 && header.previous != scan.end.checksum {
                     return;
                 }
@@ -62,14 +61,14 @@ impl Scanner<'_> {
             segment >= scan.first_segment.0
                 && sizes.binary_search(&(SegmentId(segment), identity.segment_bytes)).is_ok()
         };
-        // Records of contents and volumes, by the segment behind the last one that they list.
+        // Records of contents and tomes, by the segment behind the last one that they list.
         let mut lists: BTreeMap<SegmentId, Vec<RecordHeader>> = BTreeMap::new();
         let mut all_rows = Vec::new();
         let mut records = 0;
         let mut end = SegmentId(cut.div_ceil(identity.segment_bytes));
         while end > scan.first_segment {
             let mut candidates = lists.remove(&end).unwrap_or_default();
-            candidates.sort_by_key(|list| !matches!(list.entry, Entry::Volume { .. }));
+            candidates.sort_by_key(|list| !matches!(list.entry, Entry::Tome { .. }));
             let read = candidates.into_iter().find_map(|list| {
                 let segments = segments_listed_by(list.entry)?;
                 (segments.start.0..end.0).all(is_kept).then_some(())?;
@@ -77,7 +76,7 @@ impl Scanner<'_> {
             });
             let first = read.as_ref().map_or(SegmentId(end.0 - 1), |(first, _)| *first);
             scan.skipped.extend((first.0..end.0).rev().map(SegmentId).filter(|_| read.is_some()));
-            scan.volumes.extend((first.next() < end).then_some(first));
+            scan.tomes.extend((first.next() < end).then_some(first));
             let Listed { rows, headers } = read.map_or_else(|| self.scan_segment(first, cut), |(_, it)| it);
             records += headers.len();
             for header in headers {
@@ -89,12 +88,12 @@ impl Scanner<'_> {
             end = first;
         }
         scan.skipped.reverse();
-        scan.volumes.reverse();
+        scan.tomes.reverse();
         scan.records.reserve(records);
         all_rows
     }
 
-    /// Reads the contents or the volume with this header.
+    /// Reads the contents or the tome with this header.
     fn read_list(&mut self, list: RecordHeader, segments: Range<SegmentId>) -> Option<Listed> {
         let identity: LogIdentity = self.window.identity;
         let place = identity.location(list.offset, list.record_bytes() as u32);
@@ -102,7 +101,7 @@ impl Scanner<'_> {
         let rows: &[u8] = record.buffer.payload();
         let headers = match list.entry {
             Entry::Contents { segment } => headers_in(&identity, segment, rows),
-            _ => headers_in_volume(&identity, segments, rows),
+            _ => headers_in_tome(&identity, segments, rows),
         };
         Some(Listed { rows: rows.to_vec(), headers: headers.filter(|_| record.header.entry == list.entry)? })
     }
@@ -135,11 +134,11 @@ impl Scanner<'_> {
     }
 }
 
-/// None unless it is of contents or of a volume.
+/// None unless it is of contents or of a tome.
 fn segments_listed_by(entry: Entry) -> Option<Range<SegmentId>> {
     match entry {
         Entry::Contents { segment } => Some(segment..SegmentId(segment.0.checked_add(1)?)),
-        Entry::Volume { first, next } => Some(first..next),
+        Entry::Tome { first, next } => Some(first..next),
         _ => None,
     }
 }
@@ -168,24 +167,23 @@ impl LogScan {
         unlisted
     }
 
-    /// What volumes are to have of the segments that have contents and no volume. The others are `unlisted`.
+    /// What tomes are to have of the segments that have contents and no tome. The others are `unlisted`.
     pub(super) fn unbound(&self, unlisted: &[Contents]) -> Vec<Vec<RecordHeader>> {
         let Some(cut) = self.cut.filter(|_| self.skims) else { return Vec::new() };
         let above = self.records.iter().rev().take_while(|record| record.header.offset >= cut.offset);
-        let volumes_above: Vec<Entry> = above
+        let tomes_above: Vec<Entry> = above
             .map(|record| record.header.entry)
-            .filter(|entry| matches!(entry, Entry::Volume { .. }))
+            .filter(|entry| matches!(entry, Entry::Tome { .. }))
             .collect();
         let is_unbound = |records: &&[ScannedRecord]| {
             let segment = records[0].header.segment;
-            let Range { start: first, end: next } = volume::segments_beside(&self.identity, segment);
-            self.volumes.binary_search(&first).is_err()
-                && !volumes_above.contains(&Entry::Volume { first, next })
+            let Range { start: first, end: next } = tome::segments_beside(&self.identity, segment);
+            self.tomes.binary_search(&first).is_err()
+                && !tomes_above.contains(&Entry::Tome { first, next })
                 && unlisted.binary_search_by_key(&segment, Contents::segment).is_err()
         };
         let segments = self.records.chunk_by(|one, next| one.header.segment == next.header.segment);
-        let abridged =
-            |records: &[ScannedRecord]| volume::abridge(records.iter().map(|record| record.header));
+        let abridged = |records: &[ScannedRecord]| tome::abridge(records.iter().map(|record| record.header));
         segments.filter(is_unbound).filter_map(abridged).collect()
     }
 }

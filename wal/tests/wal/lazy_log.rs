@@ -87,7 +87,7 @@ impl LazyLog {
             self.durable.push((durable.entry, durable.location));
         }
         self.log.append_contents(self.spare_bytes);
-        self.log.append_volume();
+        self.log.append_tome();
         while let Some(operation) = self.log.poll_operation() {
             self.device.submit(operation);
         }

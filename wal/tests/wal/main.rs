@@ -19,5 +19,5 @@ mod peers;
 mod rules;
 mod scrub;
 mod segments;
-mod volumes;
+mod tomes;
 mod wrong_bit;

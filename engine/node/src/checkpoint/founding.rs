@@ -39,7 +39,7 @@ pub struct Founding<'a> {
     shards: Vec<NewShard>,
     /// Bytes of outcomes that were appended since all were durable.
     unflushed_bytes: usize,
-    /// It decides whether segments get contents and volumes, so that the first start need not read them (G20, G48).
+    /// It decides whether segments get contents and tomes, so that the first start need not read them (G20, G48).
     engine: EngineVersion,
 }
 
@@ -239,7 +239,7 @@ impl<'a> Founding<'a> {
                 log.append_contents(u64::MAX);
             }
             if engine >= EngineVersion::V9 {
-                log.append_volume();
+                log.append_tome();
             }
             operations.extend(core::iter::from_fn(|| log.poll_operation()));
         }

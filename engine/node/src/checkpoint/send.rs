@@ -156,7 +156,7 @@ impl Offered {
     }
 
     /// Whether this part cannot be cut into records yet (G49).
-    fn awaits_index(&self, shard: ShardId) -> bool {
+    pub(super) fn awaits_index(&self, shard: ShardId) -> bool {
         self.part(shard).and_then(|part| part.runs.as_ref()).is_some_and(|runs| runs.bare_runs() > 0)
     }
 
@@ -337,6 +337,10 @@ impl Sending {
     pub(super) fn dequeue(&mut self, offered: &Offered) -> Option<Asked> {
         self.queue
             .pop_front_if(|asked| self.open_bytes < OPEN_BYTES_MAX && !offered.awaits_index(asked.shard))
+    }
+
+    pub(super) fn has_questions(&self) -> bool {
+        !self.queue.is_empty()
     }
 
     pub(super) fn has_ready(&self) -> bool {

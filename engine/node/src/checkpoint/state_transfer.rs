@@ -25,6 +25,7 @@ use super::{Checkpoints, Taking};
 use crate::execution::Execution;
 use crate::federation::PartReceived;
 use crate::messages::{ActiveCheckpoint, Resumption, ToControl};
+use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
 use crate::storage::Storage;
@@ -73,7 +74,10 @@ impl Checkpoints {
     }
 
     /// A peer asks for a record of this replica's checkpoint.
-    pub(crate) fn give_part(&mut self, asked: Asked) {
+    pub(crate) fn give_part(&mut self, asked: Asked, out: &mut Outbox) {
+        if self.offered.awaits_index(asked.shard) && !self.sending.has_questions() {
+            out.notify(Notice::CopyWaits(asked.peer));
+        }
         self.sending.enqueue(asked);
     }
 
@@ -114,11 +118,11 @@ impl Checkpoints {
         at: &Standing,
         out: &mut Outbox,
     ) -> Option<(Asked, PartItem, Option<BlockBuffer>)> {
+        if at.quarantine.is_some() && self.sending.has_questions() {
+            // What lies here is worth nothing to anybody (C5).
+            self.offered = Offered::default();
+        }
         while let Some(asked) = self.sending.dequeue(&self.offered) {
-            if at.quarantine.is_some() {
-                // What lies here is worth nothing to anybody (C5).
-                self.offered = Offered::default();
-            }
             let ttl_ns = at.lifetimes.at(self.offered.time);
             let keys: &[KeysRecord] = self.known_keys.make_contiguous();
             self.sending.handle_wanted(

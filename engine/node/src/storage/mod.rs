@@ -270,7 +270,7 @@ impl<T: Copy> Storage<T> {
         for log in self.logs_mut() {
             log.append_contents(if log.identity().log == outcomes { spare_bytes } else { u64::MAX });
             if engine >= EngineVersion::V9 {
-                log.append_volume();
+                log.append_tome();
             }
         }
     }

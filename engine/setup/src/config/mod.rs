@@ -486,12 +486,21 @@ pub struct Rehearsal {
     /// Whether the journals may lie on any filesystem, where a power cut loses them.
     pub volatile_journals: bool,
     /// A start leaves the index of history on the disk as if that history were so many times as long.
-    pub age_factor: std::num::NonZeroU32,
+    pub age_factor: u64,
+}
+
+impl Rehearsal {
+    fn check(&self, source: &Source) -> Result<(), ConfigError> {
+        match self.age_factor {
+            1..=1_000_000 => Ok(()),
+            found => Err(source.refuse("rehearsal.age_factor", found.to_string(), "1 to 1000000".to_owned())),
+        }
+    }
 }
 
 impl Default for Rehearsal {
     fn default() -> Rehearsal {
-        Rehearsal { allow_faults: false, volatile_journals: false, age_factor: std::num::NonZeroU32::MIN }
+        Rehearsal { allow_faults: false, volatile_journals: false, age_factor: 1 }
     }
 }
 

@@ -10,7 +10,6 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use assize_wire::canary::{self, Canary};
 use assize_wire::{Hash, ShardId};
 use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -182,10 +181,7 @@ impl Memos {
     fn seal(&mut self) {
         let Memos { order, topics, formers, stripes, names, sealed, .. } = self;
         for Former { dropped, .. } in formers.iter().filter(|former| !former.dropped.is_empty()) {
-            names.retain(|name| {
-                dropped.binary_search(&upper_half(order.hash(name))).is_err()
-                    || canary::armed(Canary::DroppedRowForgotten)
-            });
+            names.retain(|name| dropped.binary_search(&upper_half(order.hash(name))).is_err());
         }
         if stripes.len() + names.len() > 0 && sealed.len() < SEALED_MAX {
             let counts = [topics.ids.len() as u32, stripes.len() as u32];

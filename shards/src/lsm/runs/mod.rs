@@ -6,7 +6,7 @@
 //! | `mod.rs` | [`Runs`]: the list, and what is to join it |
 //! | `row.rs` | rows, pages and their order |
 //! | `run.rs` | a run's summary |
-//! | `directory.rs`, `places.rs` | which of its pages may have a hash, and where its records lie |
+//! | `page_list.rs`, `places.rs` | which of its pages may have a hash, and where its records lie |
 //! | `filter.rs` | which hashes a run may have |
 //! | `page_tags.rs` | which kinds each of its pages has |
 //! | `batch.rs` | rows that wait to become a run |
@@ -28,13 +28,13 @@ mod atlas;
 mod batch;
 mod charting;
 mod compaction;
-mod directory;
 mod filter;
 mod history;
 mod history_batch;
 mod history_filter;
 mod memos;
 mod ordered;
+mod page_list;
 mod page_tags;
 mod part_runs;
 mod places;
@@ -513,10 +513,10 @@ impl Runs {
         for (at, run) in self.all().iter().enumerate() {
             assert!(!ids[..at].contains(&run.id), "run {} is listed twice", run.id);
             let pages = if run.is_bare { 0 } else { run.shape.pages as usize };
-            for (directory, pages) in [(&run.directory, pages), (&run.guide, run.shape.leaves().len())] {
-                assert!(directory.firsts.is_sorted(), "the pages of run {} are out of order", run.id);
+            for (page_list, pages) in [(&run.page_list, pages), (&run.guide, run.shape.folios().len())] {
+                assert!(page_list.firsts.is_sorted(), "the pages of run {} are out of order", run.id);
                 assert_eq!(
-                    [directory.firsts.len(), directory.checks.len()],
+                    [page_list.firsts.len(), page_list.checks.len()],
                     [pages; 2],
                     "pages of run {}",
                     run.id

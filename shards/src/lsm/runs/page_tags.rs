@@ -1,7 +1,7 @@
 //! Which kinds of entities lie on each page of a run, so that a walk for a rare kind skips most pages (G43).
 //!
 //! Each top byte of an id gets a bit when the run first meets it. Common kinds come first, so they get bits of their
-//! own. All that come after the fifteenth share the last bit. The directory has the bits of each page's rows, and
+//! own. All that come after the fifteenth share the last bit. The page list has the bits of each page's rows, and
 //! tombstones count, too.
 
 use alloc::vec;
@@ -42,26 +42,26 @@ impl TagBits {
 mod tests {
     use assize_wire::{DomainId, EntityId};
 
-    use super::super::directory::Directory;
+    use super::super::page_list::PageList;
     use super::*;
 
     #[test]
     fn g43_each_page_of_a_kind_is_chosen_and_only_late_kinds_share_theirs() {
         let mut bits = TagBits::zeroed();
-        let mut directory = Directory::default();
+        let mut page_list = PageList::default();
         for tag in (0..=255_u128).rev() {
-            directory.tags.push(bits.assign(&Name::new(DomainId(1), EntityId(tag << 120))));
+            page_list.tags.push(bits.assign(&Name::new(DomainId(1), EntityId(tag << 120))));
         }
         for page in 0..256 {
             let wanted = bits.of(Tags::of(&core::array::from_fn(|tag| tag == 255 - page)));
             let expected = if page < 15 { page..page + 1 } else { 15..256 };
-            assert!((0..256).filter(|page| directory.has_bits(*page, wanted)).eq(expected), "{page}");
+            assert!((0..256).filter(|page| page_list.has_bits(*page, wanted)).eq(expected), "{page}");
         }
     }
 
     #[test]
     fn g43_each_page_of_a_run_without_tags_is_chosen() {
         let wanted = TagBits::default().of(Tags::of(&core::array::from_fn(|tag| tag == 3)));
-        assert!(Directory::zeroed(0..1, false).has_bits(0, wanted));
+        assert!(PageList::zeroed(0..1, false).has_bits(0, wanted));
     }
 }

@@ -35,11 +35,11 @@ pub fn probe_run(page_records: u8, summary: &[u8], page: &[u8], hash: u64) -> Op
 
     let mut block: Vec<u8> = [&[0; HEADER_BYTES], page].concat();
     block.resize(BLOCK_BYTES, 0);
-    run.directory.checks.fill(check_of_page(&block[HEADER_BYTES..]));
-    let mut pages: Range<usize> = run.directory.pages_of(&(hash..=hash));
+    run.page_list.checks.fill(check_of_page(&block[HEADER_BYTES..]));
+    let mut pages: Range<usize> = run.page_list.pages_of(&(hash..=hash));
     let last: Option<usize> = pages.next_back().filter(|_| run.atlas_kind().is_none() && run.matches(hash));
     let whole: Option<usize> =
-        last.filter(|at| run.directory.check(*at, run.place_of(&(*at..at + 1)), &block).is_ok());
+        last.filter(|at| run.page_list.check(*at, run.place_of(&(*at..at + 1)), &block).is_ok());
     let rows: Option<Vec<u8>> = whole.map(|_| {
         let mut rows: Vec<u8> = Vec::new();
         Row::all_of_block(&block).for_each(|row| Row::encode(&row.name(), row.state(), &mut rows));

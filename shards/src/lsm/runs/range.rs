@@ -114,7 +114,7 @@ impl Snapshot {
     }
 
     /// Ranges of a few pages each, which together have all hashes. Many runs of history make a range larger, but not
-    /// beyond so many bytes. Only directories can promise that, so no run may be bare.
+    /// beyond so many bytes. Only page lists can promise that, so no run may be bare.
     pub fn ranges(&self, bytes_max: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
         assert_eq!(self.bare_runs(), 0, "G49: ranges of bare runs have no bound");
         let pages_max = bytes_max / BLOCK_BYTES as u64;
@@ -153,7 +153,7 @@ impl Snapshot {
             if run.is_bare {
                 return from.checked_add((u64::MAX / all).checked_mul(pages)?);
             }
-            let firsts = &run.directory.firsts;
+            let firsts = &run.page_list.firsts;
             let share = (pages * run.shape.pages / all) as usize;
             firsts.get(firsts.partition_point(|first| *first <= from) + share).copied()
         });

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::ops::{Range, RangeInclusive};
 
-use super::directory::Directory;
+use super::page_list::PageList;
 use super::range::Snapshot;
 use super::row::{Order, Row, Tags};
 use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, DiskRead, Place, Ticket};
@@ -20,7 +20,7 @@ pub struct RangeRead {
     asked: usize,
     filled: usize,
     /// Those of bare runs that have come (G49).
-    leaves: Vec<Directory>,
+    folios: Vec<PageList>,
 }
 
 /// Pages of one record.
@@ -30,47 +30,47 @@ struct Span {
     listed_in: ListedIn,
     page: usize,
     place: Place,
-    /// It stays empty for leaves.
+    /// It stays empty for folios.
     blocks: Vec<u8>,
 }
 
-/// Which directory has the pages of a span.
+/// Which page list has the pages of a span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ListedIn {
-    Directory,
+    PageList,
     Guide,
     /// By its place in the range's list.
-    Leaf(usize),
+    Folio(usize),
 }
 
 impl RangeRead {
     pub(super) fn new(snapshot: Snapshot, hashes: RangeInclusive<u64>, tags: Option<Tags>) -> RangeRead {
         let mut range =
-            RangeRead { snapshot, hashes, tags, spans: Vec::new(), asked: 0, filled: 0, leaves: Vec::new() };
+            RangeRead { snapshot, hashes, tags, spans: Vec::new(), asked: 0, filled: 0, folios: Vec::new() };
         for run in 0..range.snapshot.runs.len() {
             range.add_spans(
                 run,
-                if range.snapshot.runs[run].is_bare { ListedIn::Guide } else { ListedIn::Directory },
+                if range.snapshot.runs[run].is_bare { ListedIn::Guide } else { ListedIn::PageList },
             );
         }
         range
     }
 
-    fn directory(&self, run: usize, listed_in: ListedIn) -> &Directory {
+    fn page_list(&self, run: usize, listed_in: ListedIn) -> &PageList {
         match listed_in {
-            ListedIn::Directory => &self.snapshot.runs[run].directory,
+            ListedIn::PageList => &self.snapshot.runs[run].page_list,
             ListedIn::Guide => &self.snapshot.runs[run].guide,
-            ListedIn::Leaf(leaf) => &self.leaves[leaf],
+            ListedIn::Folio(folio) => &self.folios[folio],
         }
     }
 
     fn add_spans(&mut self, run: usize, listed_in: ListedIn) {
         let mut spans = core::mem::take(&mut self.spans);
         let of = &self.snapshot.runs[run];
-        let directory = self.directory(run, listed_in);
+        let page_list = self.page_list(run, listed_in);
         let wanted = self.tags.map(|tags| of.tag_bits.of(tags));
-        let is_chosen = |page: &usize| wanted.is_none_or(|wanted| directory.has_bits(*page, wanted));
-        let Range { mut start, end } = directory.pages_of(&self.hashes);
+        let is_chosen = |page: &usize| wanted.is_none_or(|wanted| page_list.has_bits(*page, wanted));
+        let Range { mut start, end } = page_list.pages_of(&self.hashes);
         while let Some(page) = (start..end).find(is_chosen) {
             let chosen = (page..end).take(of.shape.record_pages as usize).take_while(is_chosen).count();
             let place = of.place_of(&(page..page + chosen));
@@ -82,11 +82,11 @@ impl RangeRead {
 
     /// About how many pages it will read.
     pub(super) fn expected_pages(&self) -> u64 {
-        let weight = |span: &Span| if span.listed_in == ListedIn::Guide { PAGES_FOR_A_LEAF } else { 1 };
+        let weight = |span: &Span| if span.listed_in == ListedIn::Guide { PAGES_FOR_A_FOLIO } else { 1 };
         self.spans.iter().map(|span| weight(span) * u64::from(span.place.bytes) / BLOCK_BYTES as u64).sum()
     }
 
-    /// The next blocks that it needs, with their number. After a leaf has come, it may need more.
+    /// The next blocks that it needs, with their number. After a folio has come, it may need more.
     pub fn poll_wanted(&mut self) -> Option<(usize, Place)> {
         let place = self.spans.get(self.asked)?.place;
         self.asked += 1;
@@ -105,15 +105,15 @@ impl RangeRead {
     /// [`Damage`] when they are not what was written.
     pub fn fill(&mut self, number: usize, blocks: Vec<u8>) -> Result<(), Damage> {
         let Span { run, listed_in, page, place, .. } = self.spans[number];
-        self.directory(run, listed_in).check(page, place, &blocks)?;
+        self.page_list(run, listed_in).check(page, place, &blocks)?;
         self.filled += 1;
         if listed_in != ListedIn::Guide {
             self.spans[number].blocks = blocks;
             return Ok(());
         }
-        for (leaf, block) in (page..).zip(blocks.chunks_exact(BLOCK_BYTES)) {
-            self.leaves.push(self.snapshot.runs[run].leaf(leaf, block));
-            self.add_spans(run, ListedIn::Leaf(self.leaves.len() - 1));
+        for (folio, block) in (page..).zip(blocks.chunks_exact(BLOCK_BYTES)) {
+            self.folios.push(self.snapshot.runs[run].folio(folio, block));
+            self.add_spans(run, ListedIn::Folio(self.folios.len() - 1));
         }
         Ok(())
     }
@@ -236,5 +236,5 @@ impl Walk {
     }
 }
 
-/// A range that skips pages expects to read so many for a leaf that has one of its kinds.
-const PAGES_FOR_A_LEAF: u64 = 8;
+/// A range that skips pages expects to read so many for a folio that has one of its kinds.
+const PAGES_FOR_A_FOLIO: u64 = 8;

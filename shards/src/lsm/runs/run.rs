@@ -2,7 +2,7 @@
 //!
 //! It is stored behind the pages, in pieces (`pieces.rs`): the [`Shape`], the first hash of each page (8), the check
 //! of each page (4), and the filter. From version 9 on:
-//! * The [`TagBits`] (2 each) and the guide (`directory.rs`) follow the shape. A bare run needs nothing else.
+//! * The [`TagBits`] (2 each) and the guide (`page_list.rs`) follow the shape. A bare run needs nothing else.
 //! * A run of changes has the tags of each page (2) behind the checks.
 //! * A run of history has no line of a filter. It has where each section of its fingerprints begins and the last one
 //!   ends (4), each fingerprint (4), and the next byte of each hash.
@@ -16,8 +16,8 @@ use assize_wire::checkpoint::ListedRun;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::atlas::Atlas;
-use super::directory::{Directory, LEAF_PAGES_MAX};
 use super::filter::Filter;
+use super::page_list::{FOLIO_PAGES_MAX, PageList};
 use super::page_tags::TagBits;
 use super::places::Places;
 use super::prints::Prints;
@@ -36,9 +36,9 @@ pub(crate) struct Run {
     pub(super) oldest_id: u64,
     pub(super) shape: Shape,
     /// Of the pages of its rows.
-    pub(super) directory: Directory,
-    /// Of its leaves.
-    pub(super) guide: Directory,
+    pub(super) page_list: PageList,
+    /// Of its folios.
+    pub(super) guide: PageList,
     pub(super) tag_bits: TagBits,
     /// One of these two is empty.
     pub(super) filter: Filter,
@@ -47,7 +47,7 @@ pub(crate) struct Run {
     pub(crate) members: Vec<Member>,
     /// Of an atlas: the bucket of each page that is not the first of its bucket.
     pub(super) overflows: Vec<u64>,
-    /// Memory lacks its directory, its filter or its fingerprints, and the checks of its pieces (G46).
+    /// Memory lacks its page list, its filter or its fingerprints, and the checks of its pieces (G46).
     pub(super) is_bare: bool,
     /// The records of its pages, and then those of its summary.
     pub(super) records: Places,
@@ -62,7 +62,7 @@ pub(super) struct Shape {
     pub(super) rows: u64,
     /// Of an atlas, the bytes of its members.
     pub(super) row_bytes: u64,
-    /// Its leaves do not count.
+    /// Its folios do not count.
     pub(super) pages: u64,
     /// Pages of each record but the last.
     pub(super) record_pages: u32,
@@ -127,26 +127,26 @@ impl Shape {
         self.form == Shape::TAGGED
     }
 
-    /// The numbers of the pages that are leaves.
-    pub(super) fn leaves(&self) -> Range<usize> {
+    /// The numbers of the pages that are folios.
+    pub(super) fn folios(&self) -> Range<usize> {
         let pages = self.pages as usize;
-        let has_leaves = self.is_tagged() || self.is_history();
-        pages..pages + if has_leaves { pages.div_ceil(self.leaf_pages()) } else { 0 }
+        let has_folios = self.is_tagged() || self.is_history();
+        pages..pages + if has_folios { pages.div_ceil(self.folio_pages()) } else { 0 }
     }
 
-    /// The pages that this leaf is about.
-    pub(super) fn pages_of_leaf(&self, leaf: usize) -> Range<usize> {
-        let first = (leaf - self.pages as usize) * self.leaf_pages();
-        first..(first + self.leaf_pages()).min(self.pages as usize)
+    /// The pages that this folio is about.
+    pub(super) fn pages_of_folio(&self, folio: usize) -> Range<usize> {
+        let first = (folio - self.pages as usize) * self.folio_pages();
+        first..(first + self.folio_pages()).min(self.pages as usize)
     }
 
-    /// Tests have small records, and so get many leaves.
-    fn leaf_pages(&self) -> usize {
-        (4 * self.record_pages as usize).min(LEAF_PAGES_MAX)
+    /// Tests have small records, and so get many folios.
+    fn folio_pages(&self) -> usize {
+        (4 * self.record_pages as usize).min(FOLIO_PAGES_MAX)
     }
 
     fn page_records(&self) -> u64 {
-        (self.leaves().end as u64).div_ceil(self.record_pages.into())
+        (self.folios().end as u64).div_ceil(self.record_pages.into())
     }
 }
 
@@ -211,7 +211,7 @@ impl Run {
             self.members = vec![Member::default(); shape.row_bytes as usize / size_of::<Member>()];
             self.overflows = vec![0; (shape.pages - shape.rows) as usize];
         } else {
-            self.directory = Directory::zeroed(0..shape.pages as usize, shape.is_tagged());
+            self.page_list = PageList::zeroed(0..shape.pages as usize, shape.is_tagged());
         }
         if self.is_history() {
             self.prints = Prints::zeroed(shape.rows as usize);
@@ -221,17 +221,17 @@ impl Run {
 
     fn make_room_for_guide(&mut self, shape: Shape) {
         self.shape = shape;
-        self.guide = Directory::zeroed(shape.leaves(), shape.is_tagged());
+        self.guide = PageList::zeroed(shape.folios(), shape.is_tagged());
         if shape.is_tagged() {
             self.tag_bits = TagBits::zeroed();
         }
     }
 
     fn scatter(&mut self, number: usize, piece: &[u8]) -> bool {
-        let Run { shape, tag_bits, guide, directory, filter, prints, members, overflows, .. } = self;
+        let Run { shape, tag_bits, guide, page_list, filter, prints, members, overflows, .. } = self;
         let mut arrays = Vec::from([shape.as_mut_bytes(), tag_bits.0.as_mut_bytes()]);
         arrays.extend(guide.arrays_mut());
-        arrays.extend(directory.arrays_mut());
+        arrays.extend(page_list.arrays_mut());
         arrays.extend([
             filter.lines.as_mut_bytes(),
             prints.starts.as_mut_bytes(),
@@ -246,7 +246,7 @@ impl Run {
     fn arrays(&self) -> Vec<&[u8]> {
         let mut arrays = Vec::from([self.shape.as_bytes(), self.tag_bits.0.as_bytes()]);
         arrays.extend(self.guide.arrays());
-        arrays.extend(self.directory.arrays());
+        arrays.extend(self.page_list.arrays());
         arrays.extend([
             self.filter.lines.as_bytes(),
             self.prints.starts.as_bytes(),
@@ -268,7 +268,7 @@ impl Run {
         self.shape.atlas_kind()
     }
 
-    /// Whether a start may leave it bare without an atlas. Each look-up then reads a leaf and a page of it (G46).
+    /// Whether a start may leave it bare without an atlas. Each look-up then reads a folio and a page of it (G46).
     pub(super) fn is_large(&self, grain: &Grain) -> bool {
         self.shape.is_tagged() && self.shape.rows >= grain.large_rows()
     }
@@ -301,7 +301,7 @@ impl Run {
     pub(super) fn refutes(&self, id: u64, number: u64, payload: &[u8]) -> bool {
         let is_known = |(number, block): (usize, &[u8])| match block.get(..PAGE_BYTES) {
             Some(page) if self.atlas_kind().is_some() => Atlas(self).vouches_for(number, page),
-            Some(page) => self.directory.vouches_for(number, page) || self.guide.vouches_for(number, page),
+            Some(page) => self.page_list.vouches_for(number, page) || self.guide.vouches_for(number, page),
             None => false,
         };
         self.id == id
@@ -314,7 +314,7 @@ impl Run {
             }
     }
 
-    pub(super) fn summary_bytes(&self) -> u64 {
+    pub(crate) fn summary_bytes(&self) -> u64 {
         (self.arrays().iter().map(|array| array.len()).sum::<usize>() + self.records.bytes()) as u64
     }
 
@@ -331,9 +331,9 @@ impl Run {
         Place { log: record.log, offset: record.offset + (within * BLOCK_BYTES) as u64, bytes }
     }
 
-    /// The leaf with this number, whose block has passed its check.
-    pub(super) fn leaf(&self, page: usize, block: &[u8]) -> Directory {
-        Directory::of_leaf(self.shape.pages_of_leaf(page), self.shape.is_tagged(), block)
+    /// The folio with this number, whose block has passed its check.
+    pub(super) fn folio(&self, page: usize, block: &[u8]) -> PageList {
+        PageList::of_folio(self.shape.pages_of_folio(page), self.shape.is_tagged(), block)
     }
 }
 
@@ -343,8 +343,8 @@ mod tests {
 
     #[test]
     fn g19_every_flipped_bit_of_a_summary_is_found() {
-        let directory = Directory { firsts: vec![1, 9], checks: vec![7, 8], ..Directory::default() };
-        let mut run = Run { directory, filter: Filter::for_rows(5), ..Run::default() };
+        let page_list = PageList { firsts: vec![1, 9], checks: vec![7, 8], ..PageList::default() };
+        let mut run = Run { page_list, filter: Filter::for_rows(5), ..Run::default() };
         run.filter.add(9);
         run.filter.finish();
         let whole: Vec<u8> = run.piece(0);

@@ -2,7 +2,7 @@
 //! names on every page that may hold the hash. History comes last.
 //!
 //! It reads a bare run of changes whatever the hash. An atlas tells it which bare runs of history to read (G46).
-//! The pages of a bare run come after the leaf that has them (G49).
+//! The pages of a bare run come after the folio that has them (G49).
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -11,7 +11,7 @@ use core::ops::Range;
 use assize_wire::checkpoint::ENTITY_HEAD_BYTES;
 
 use super::atlas::Atlas;
-use super::directory::Directory;
+use super::page_list::PageList;
 use super::prints::{Print, word_of};
 use super::range::Snapshot;
 use super::row::Row;
@@ -69,9 +69,9 @@ pub(crate) struct Search {
     /// What it reads, and the pages of that which are left. The last of them is read next.
     source: Source,
     pages: Range<usize>,
-    /// Of a bare run: the leaves that are left, and the one that was read last.
-    leaves: Range<usize>,
-    leaf: Directory,
+    /// Of a bare run: the folios that are left, and the one that was read last.
+    folios: Range<usize>,
+    folio: PageList,
     /// False if no bare run has a row of the entity.
     asks_bare: bool,
     /// The runs and the atlases below these are still to be considered.
@@ -87,8 +87,8 @@ pub(crate) struct Search {
 #[derive(Clone, Copy, Debug)]
 enum Source {
     Run(usize),
-    /// A leaf of this run.
-    Leaf(usize),
+    /// A folio of this run.
+    Folio(usize),
     Atlas(usize),
 }
 
@@ -113,8 +113,8 @@ impl Search {
             hash: snapshot.order.hash(&name),
             source: Source::Run(0),
             pages: 0..0,
-            leaves: 0..0,
-            leaf: Directory::default(),
+            folios: 0..0,
+            folio: PageList::default(),
             asks_bare,
             runs_left: snapshot.runs.len(),
             atlases_left: if asks_bare { snapshot.atlases.len() } else { 0 },
@@ -129,18 +129,18 @@ impl Search {
     pub(crate) fn next_page(&mut self) -> Option<Place> {
         let hashes = self.hash..=self.hash;
         while self.pages.is_empty() {
-            if let Source::Run(run) | Source::Leaf(run) = self.source
-                && let Some(leaf) = self.leaves.next_back()
+            if let Source::Run(run) | Source::Folio(run) = self.source
+                && let Some(folio) = self.folios.next_back()
             {
-                self.source = Source::Leaf(run);
-                self.pages = leaf..leaf + 1;
+                self.source = Source::Folio(run);
+                self.pages = folio..folio + 1;
                 break;
             }
             self.source = self.next_source()?;
             match (self.source, self.read_run()) {
                 (Source::Atlas(_), atlas) => self.pages = Atlas(atlas).pages_of(self.hash),
-                (_, run) if run.is_bare => self.leaves = run.guide.pages_of(&hashes),
-                (_, run) => self.pages = run.directory.pages_of(&hashes),
+                (_, run) if run.is_bare => self.folios = run.guide.pages_of(&hashes),
+                (_, run) => self.pages = run.page_list.pages_of(&hashes),
             }
         }
         Some(self.read_run().place_of(&(self.pages.end - 1..self.pages.end)))
@@ -149,7 +149,7 @@ impl Search {
     /// The run or the atlas that it reads, or has read last.
     pub(super) fn read_run(&self) -> &Run {
         match self.source {
-            Source::Run(run) | Source::Leaf(run) => &self.snapshot.runs[run],
+            Source::Run(run) | Source::Folio(run) => &self.snapshot.runs[run],
             Source::Atlas(atlas) => &self.snapshot.atlases[atlas],
         }
     }
@@ -183,11 +183,11 @@ impl Search {
     pub(crate) fn take<'a>(&mut self, place: Place, block: &'a [u8]) -> Result<Sought<'a>, Damage> {
         let run = match self.source {
             Source::Run(run) => &self.snapshot.runs[run],
-            Source::Leaf(run) => return self.take_leaf(run, place, block).map(|()| Sought::Elsewhere),
+            Source::Folio(run) => return self.take_folio(run, place, block).map(|()| Sought::Elsewhere),
             Source::Atlas(atlas) => return self.take_atlas_page(atlas, block).map(|()| Sought::Elsewhere),
         };
-        let directory = if run.is_bare { &self.leaf } else { &run.directory };
-        directory.check(self.pages.end - 1, place, block)?;
+        let page_list = if run.is_bare { &self.folio } else { &run.page_list };
+        page_list.check(self.pages.end - 1, place, block)?;
         self.pages.end -= 1;
         const NAME: usize = ENTITY_HEAD_BYTES - 1;
         let head: [u8; ENTITY_HEAD_BYTES] = Row::head(&self.name, 0);
@@ -196,11 +196,11 @@ impl Search {
             .map_or(Sought::Elsewhere, Sought::Found))
     }
 
-    fn take_leaf(&mut self, at: usize, place: Place, block: &[u8]) -> Result<(), Damage> {
+    fn take_folio(&mut self, at: usize, place: Place, block: &[u8]) -> Result<(), Damage> {
         let run = &self.snapshot.runs[at];
         run.guide.check(self.pages.start, place, block)?;
-        self.leaf = run.leaf(self.pages.start, block);
-        self.pages = self.leaf.pages_of(&(self.hash..=self.hash));
+        self.folio = run.folio(self.pages.start, block);
+        self.pages = self.folio.pages_of(&(self.hash..=self.hash));
         self.source = Source::Run(at);
         Ok(())
     }

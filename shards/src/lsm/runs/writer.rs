@@ -1,4 +1,4 @@
-//! A run on its way to the disk: rows into pages, pages into records, and then the leaves and the summary.
+//! A run on its way to the disk: rows into pages, pages into records, and then the folios and the summary.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -130,7 +130,7 @@ impl Writer {
             self.run.prints.push(hash);
         } else {
             self.run.filter.add(hash);
-            if let Some(bits) = self.run.directory.tags.last_mut() {
+            if let Some(bits) = self.run.page_list.tags.last_mut() {
                 *bits |= self.run.tag_bits.assign(&row.name());
             }
         }
@@ -161,12 +161,12 @@ impl Writer {
         if !core::mem::replace(&mut self.is_closed, true) {
             self.close();
         }
-        let leaves = self.run.shape.leaves();
-        let unwritten = leaves.start + self.run.guide.firsts.len()..leaves.end;
-        for leaf in unwritten.clone().take(STEP_LEAVES) {
-            self.push_leaf(leaf, disk);
+        let folios = self.run.shape.folios();
+        let unwritten = folios.start + self.run.guide.firsts.len()..folios.end;
+        for folio in unwritten.clone().take(STEP_FOLIOS) {
+            self.push_folio(folio, disk);
         }
-        if unwritten.len() > STEP_LEAVES {
+        if unwritten.len() > STEP_FOLIOS {
             return Finishing::Moved;
         }
         if !self.record.is_empty() {
@@ -201,17 +201,17 @@ impl Writer {
         }
         self.run.filter.finish();
         self.run.shape.filter_lines = self.run.filter.lines.len() as u64;
-        self.run.directory.shrink_to_fit();
-        self.run.guide.first_page = self.run.shape.leaves().start;
+        self.run.page_list.shrink_to_fit();
+        self.run.guide.first_page = self.run.shape.folios().start;
     }
 
-    fn push_leaf(&mut self, page: usize, disk: &mut Disk) {
-        let leaf = self.run.directory.part(self.run.shape.pages_of_leaf(page));
+    fn push_folio(&mut self, page: usize, disk: &mut Disk) {
+        let folio = self.run.page_list.part(self.run.shape.pages_of_folio(page));
         self.begin_page(disk);
         self.record.extend([0; 2]);
-        self.record.extend(leaf.arrays().concat());
+        self.record.extend(folio.arrays().concat());
         let check = self.seal_page();
-        self.run.guide.add_leaf(&leaf, check);
+        self.run.guide.add_folio(&folio, check);
     }
 
     fn begin_page(&mut self, disk: &mut Disk) {
@@ -227,17 +227,17 @@ impl Writer {
     fn begin_page_of_rows(&mut self, hash: u64, disk: &mut Disk) {
         self.begin_page(disk);
         self.record.extend([0; 2]);
-        let Run { id, shape, directory, .. } = &mut self.run;
-        assert!(!self.is_closed && directory.firsts.last() <= Some(&hash), "a row of run {id} is late");
-        directory.firsts.push(hash);
-        directory.tags.extend(shape.is_tagged().then_some(0));
+        let Run { id, shape, page_list, .. } = &mut self.run;
+        assert!(!self.is_closed && page_list.firsts.last() <= Some(&hash), "a row of run {id} is late");
+        page_list.firsts.push(hash);
+        page_list.tags.extend(shape.is_tagged().then_some(0));
     }
 
     fn end_page(&mut self) {
         let length = (self.record.len() - self.page - 2) as u16;
         self.record[self.page..][..2].copy_from_slice(&length.to_le_bytes());
         let check = self.seal_page();
-        self.run.directory.checks.push(check);
+        self.run.page_list.checks.push(check);
         self.run.shape.pages += 1;
         self.rows = 0;
     }
@@ -263,5 +263,5 @@ impl Writer {
 /// Pages of one flush, where the records are full.
 const FLUSHED_PAGES: u32 = 256;
 
-/// Leaves that one step writes.
-const STEP_LEAVES: usize = 16;
+/// Folios that one step writes.
+const STEP_FOLIOS: usize = 16;

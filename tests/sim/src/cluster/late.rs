@@ -8,6 +8,7 @@ use assize_wire::EngineVersion;
 use super::options::ClusterOptions;
 use super::world::ClusterWorld;
 use crate::checkers::hold;
+use crate::disk::Down;
 use crate::replica::Replica;
 use crate::shape::Shape;
 
@@ -43,6 +44,20 @@ pub(crate) fn narrowed(budget: Budget, stripe_events: u32) -> Budget {
     Budget { keys: budget.keys.min(stripe_events + 8), entities: budget.entities.min(40), grain, ..budget }
 }
 
+/// A few events make its state old.
+fn old_shape() -> Shape {
+    let grain = Grain { atlas_entries: 8, group_keys: 4, history_bytes: 200, ..Grain::USUAL };
+    Shape {
+        budget: Budget { keys: 64, entities: 8, prewarm: true, grain },
+        lock: EngineVersion::NEWEST,
+        checkpoint_bytes: 300 << 10,
+        ttl_ns: HOUR_NS,
+        warden_capacity: 10_000,
+        entity_capacity: 10_000,
+        ..Shape::smallest()
+    }
+}
+
 impl ClusterWorld {
     /// G20, G46: the stored tables decay between a start and the reading of its late index.
     #[must_use]
@@ -72,19 +87,36 @@ impl ClusterWorld {
         world
     }
 
+    /// G49: a replica is rebuilt while both peers have bare runs. They take events meanwhile.
+    #[must_use]
+    pub fn rebuilt_beside_late_peers(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        (0..3).for_each(|replica| world.down(replica, Down::Process));
+        world.cluster.replicas[2].rebuild();
+        world.cluster.replicas[2].expected.doubt = true;
+        (0..3).for_each(|replica| world.start(replica));
+        for peer in &mut world.cluster.replicas[..2] {
+            hold!("healing", peer.boot.late_loads.iter().any(|load| load.bare_runs() > 0), "nothing is bare");
+            peer.boot.late_for = u64::MAX;
+        }
+        let checkpoints = world.cluster.replicas[0].seen.checkpoints + 2;
+        world.run_until_acting("the peers go on", 400_000, |world| {
+            world.cluster.replicas[0].seen.checkpoints >= checkpoints
+        });
+        hold!("healing", world.cluster.replicas[2].seen.taken_over == 0, "G49: bare runs were sent");
+        let told: u64 = world.cluster.replicas.iter().map(|peer| peer.seen.copies_waited).sum();
+        hold!("healing", (1..=2).contains(&told), "G49: {told} notices say that the copy waits");
+        // No further checkpoint comes, so the peers must send one that has listed bare runs.
+        world.await_answers();
+        world.cluster.replicas[..2].iter_mut().for_each(|peer| peer.boot.late_for = 0);
+        world.wait("it is rebuilt", |world| world.cluster.replicas[2].is_ready());
+        world.finish();
+        world
+    }
+
     /// A single replica that serves with bare runs and bare tables.
     fn before_late_index(seed: u64) -> ClusterWorld {
-        let grain = Grain { atlas_entries: 8, group_keys: 4, history_bytes: 200, ..Grain::USUAL };
-        let shape = Shape {
-            budget: Budget { keys: 64, entities: 8, prewarm: true, grain },
-            lock: EngineVersion::NEWEST,
-            checkpoint_bytes: 300 << 10,
-            ttl_ns: HOUR_NS,
-            warden_capacity: 10_000,
-            entity_capacity: 10_000,
-            ..Shape::smallest()
-        };
-        let mut world = ClusterWorld::serving(shape, seed);
+        let mut world = ClusterWorld::serving(old_shape(), seed);
         world.clients.mix.accounts = 100_000;
         for _ in 0..100 {
             world.run(3_000);

@@ -62,3 +62,8 @@ fn g46_a_bare_table_that_cannot_be_read_is_made_anew_from_its_keys() {
 fn g46_a_bare_run_whose_summary_cannot_be_read_is_damage() {
     assert_eq!(ClusterWorld::runs_decay_while_bare(1).replica().stored().damaged, 1);
 }
+
+#[test]
+fn g49_a_peer_waits_for_the_late_index_and_then_takes_the_checkpoint_over() {
+    assert_eq!(ClusterWorld::rebuilt_beside_late_peers(1).cluster.replicas[2].seen.taken_over, 1);
+}

@@ -104,6 +104,14 @@ impl Shelved {
         self.store.entities.runs.complete(&index.runs, index.filter);
     }
 
+    /// Loads these entities as a slot does. No merge and no atlas gets on meanwhile.
+    fn claim(&mut self, ids: Range<u128>) {
+        for id in ids {
+            self.store.entities.warm(&[name(id)]);
+            while self.serve() | self.store.entities.evict(|_, _, _| true) {}
+        }
+    }
+
     /// How many pages it reads for these entities, which must have these states.
     fn reads_for(&mut self, ids: Range<u128>, state_of: fn(u128) -> Option<Vec<u8>>) -> u64 {
         let before = self.store.counts().page_reads;
@@ -195,7 +203,7 @@ fn g45_g46_an_old_shard_has_few_atlases_and_its_look_ups_read_one_page_of_each()
     let absent = started.reads_for(100_000..101_000, |_| None);
     assert!((1000 * atlases..1020 * atlases).contains(&absent), "{absent} reads of {atlases} atlases");
     let present = started.reads_for(5000..6000, added);
-    // The row's own page comes after its leaf (G49).
+    // The row's own page comes after its folio (G49).
     assert!(present <= 1020 * (atlases + 2), "{present} reads of {atlases} atlases");
 
     started.add(60_000..63_000);
@@ -217,7 +225,7 @@ fn g46_a_start_reads_little_of_a_large_summary() {
         assert_eq!(shelved.store.counts().atlases, u64::from(!has_merged));
         let Late { shelved: mut started, bytes_read, .. } = shelved.started_late(&listed, &[]);
         assert!(bytes_read < 150_000, "{bytes_read} bytes");
-        let held = started.store.counts().summary_bytes;
+        let held = started.store.entities.runs.now().stored().map(|run| run.summary_bytes()).sum::<u64>();
         assert!(held < 2000, "G49: {held} bytes stand for {} pages", 150_000 / 200);
         started.reads_for(0..100, added);
         shelved.store.purge();
@@ -299,10 +307,7 @@ fn g21_g47_a_load_counts_the_reads_of_a_late_replay_unless_a_memo_spares_them() 
     let listed = shelved.checkpoint();
     for (ids, late_reads) in [(0..1000, 2000), (3000..4000, 0)] {
         let before = shelved.store.entities.cache.counts.late_reads;
-        for id in ids.clone() {
-            shelved.store.entities.warm(&[name(id)]);
-            shelved.tend();
-        }
+        shelved.claim(ids.clone());
         assert_eq!(shelved.store.entities.cache.counts.late_reads - before, late_reads);
         shelved.reads_for(100_000..102_048, |_| None);
         let read = shelved.started_late(&listed, &shelved.memos).shelved.reads_for(ids, added);
@@ -318,7 +323,38 @@ fn g21_g47_a_load_counts_the_reads_of_a_late_replay_unless_a_memo_spares_them() 
 }
 
 #[test]
-fn g43_g49_a_walk_for_a_rare_kind_reads_few_leaves_of_a_bare_run() {
+fn g47_no_memo_hides_history_that_an_atlas_has_although_it_was_merged_since() {
+    let mut shelved = Shelved::charting(Grain { atlas_entries: 40, ..grain(1 << 20, u64::MAX) });
+    shelved.add(0..36);
+    shelved.checkpoint();
+    shelved.add(36..41);
+    shelved.checkpoint();
+    let listed = shelved.checkpoint();
+    assert_eq!((shelved.store.counts().atlases, shelved.store.counts().merges), (1, 0));
+    shelved.add(41..46);
+    shelved.checkpoint();
+    assert_eq!((shelved.store.counts().atlases, shelved.store.counts().merges), (1, 1));
+    shelved.claim(0..46);
+    shelved.reads_for(1000..1020, |_| None);
+    shelved.started_late(&listed, &shelved.memos).shelved.reads_for(0..41, added);
+}
+
+#[test]
+fn g47_no_memo_hides_history_that_a_full_merge_reads() {
+    let mut shelved = Shelved::of_large_pages(8000);
+    shelved.add(0..2500);
+    shelved.store.purge();
+    let count = shelved.begin_checkpoint();
+    shelved.end_checkpoint(count);
+    shelved.claim(0..2500);
+    assert!(shelved.store.is_purging());
+    shelved.tend();
+    let listed = shelved.checkpoint();
+    shelved.started_late(&listed, &shelved.memos).shelved.reads_for(0..2500, added);
+}
+
+#[test]
+fn g43_g49_a_walk_for_a_rare_kind_reads_few_folios_of_a_bare_run() {
     let mut shelved = Shelved::charting(Grain { atlas_entries: 4000, ..grain(1 << 20, u64::MAX) });
     let rare = Model::from_iter((RARE..RARE + 5).map(|id| (id, vec![1])));
     (0..6000).for_each(|id| shelved.put(id, added(id).as_deref()));
@@ -333,14 +369,14 @@ fn g43_g49_a_walk_for_a_rare_kind_reads_few_leaves_of_a_bare_run() {
 }
 
 #[test]
-fn g3_g49_a_damaged_leaf_or_page_of_a_bare_run_is_damage_and_never_an_absent_entity() {
+fn g3_g49_a_damaged_folio_or_page_of_a_bare_run_is_damage_and_never_an_absent_entity() {
     let mut shelved = Shelved::of_large_pages(400);
     shelved.add(0..150);
     shelved.store.purge();
     shelved.checkpoint();
     let listed = shelved.checkpoint();
     let (place, pages) = &shelved.records[&listed.runs[0].id][0];
-    assert_eq!(pages.len().div_ceil(BLOCK_BYTES), 2, "a page of rows, and its leaf");
+    assert_eq!(pages.len().div_ceil(BLOCK_BYTES), 2, "a page of rows, and its folio");
     for (page, walks) in [(0, false), (1, false), (0, true), (1, true)] {
         let mut started = shelved.started_late(&listed, &[]).shelved;
         started.log[place.offset as usize + page * BLOCK_BYTES + HEADER_BYTES + 9] ^= 0x80;

@@ -1,8 +1,8 @@
-//! A **directory** tells which pages of a run may have a hash, and what each of them must come to.
+//! A **page list** tells which pages of a run may have a hash, and what each of them must come to.
 //!
-//! From version 9 on, a run has its directory a second time, in *leaves*: pages that follow those of its rows. The
-//! directory of the leaves is the run's *guide*. Of a bare run memory has only that, and a reader fetches the leaves
-//! that it needs (G49). A leaf has 0 as the bytes of its rows (2), and then its part of each array.
+//! From version 9 on, a run has its page list a second time, in *folios*: pages that follow those of its rows. The
+//! page list of the folios is the run's *guide*. Of a bare run memory has only that, and a reader fetches the folios
+//! that it needs (G49). A folio has 0 as the bytes of its rows (2), and then its part of each array.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -15,7 +15,7 @@ use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
 
 /// Of some pages that follow each other in a run.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Directory {
+pub(super) struct PageList {
     /// The number of the first one.
     pub(super) first_page: usize,
     /// By page: its first hash.
@@ -25,10 +25,10 @@ pub(super) struct Directory {
     pub(super) tags: Vec<u16>,
 }
 
-impl Directory {
+impl PageList {
     /// One that is still to be filled.
-    pub(super) fn zeroed(pages: Range<usize>, is_tagged: bool) -> Directory {
-        Directory {
+    pub(super) fn zeroed(pages: Range<usize>, is_tagged: bool) -> PageList {
+        PageList {
             first_page: pages.start,
             firsts: vec![0; pages.len()],
             checks: vec![0; pages.len()],
@@ -36,20 +36,20 @@ impl Directory {
         }
     }
 
-    /// The leaf of these pages, from a block that has passed its check.
-    pub(super) fn of_leaf(pages: Range<usize>, is_tagged: bool, block: &[u8]) -> Directory {
-        let mut leaf = Directory::zeroed(pages, is_tagged);
+    /// The folio of these pages, from a block that has passed its check.
+    pub(super) fn of_folio(pages: Range<usize>, is_tagged: bool, block: &[u8]) -> PageList {
+        let mut folio = PageList::zeroed(pages, is_tagged);
         let mut rest = &block[HEADER_BYTES + 2..];
-        for array in leaf.arrays_mut() {
-            array.copy_from_slice(rest.split_off(..array.len()).expect("a leaf fits its page"));
+        for array in folio.arrays_mut() {
+            array.copy_from_slice(rest.split_off(..array.len()).expect("a folio fits its page"));
         }
-        leaf
+        folio
     }
 
-    /// A directory of some of its pages.
-    pub(super) fn part(&self, pages: Range<usize>) -> Directory {
+    /// A page list of some of its pages.
+    pub(super) fn part(&self, pages: Range<usize>) -> PageList {
         let within = pages.start - self.first_page..pages.end - self.first_page;
-        Directory {
+        PageList {
             first_page: pages.start,
             firsts: self.firsts[within.clone()].to_vec(),
             checks: self.checks[within.clone()].to_vec(),
@@ -57,11 +57,11 @@ impl Directory {
         }
     }
 
-    /// It is a guide, and the next leaf has this check.
-    pub(super) fn add_leaf(&mut self, leaf: &Directory, check: u32) {
-        self.firsts.push(leaf.firsts[0]);
+    /// It is a guide, and the next folio has this check.
+    pub(super) fn add_folio(&mut self, folio: &PageList, check: u32) {
+        self.firsts.push(folio.firsts[0]);
         self.checks.push(check);
-        self.tags.extend(leaf.tags.iter().copied().reduce(|all, bits| all | bits));
+        self.tags.extend(folio.tags.iter().copied().reduce(|all, bits| all | bits));
     }
 
     pub(super) fn arrays(&self) -> [&[u8]; 3] {
@@ -106,7 +106,7 @@ impl Directory {
     }
 }
 
-/// A leaf has no more pages than this.
-pub(super) const LEAF_PAGES_MAX: usize = 256;
+/// A folio has no more pages than this.
+pub(super) const FOLIO_PAGES_MAX: usize = 256;
 
-const _: () = assert!(2 + LEAF_PAGES_MAX * (8 + 4 + 2) <= super::row::PAGE_BYTES, "a leaf fits its page");
+const _: () = assert!(2 + FOLIO_PAGES_MAX * (8 + 4 + 2) <= super::row::PAGE_BYTES, "a folio fits its page");

@@ -1,4 +1,4 @@
-//! The volumes of a log of runs, and a start that reads them instead of contents (G48).
+//! The tomes of a log of runs, and a start that reads them instead of contents (G48).
 
 use assize_wal::recovery::{LogScan, Peers, RecoveryError, skim_log};
 use assize_wal::{BLOCK_BYTES, Entry, RecordLocation, SegmentId};
@@ -7,28 +7,28 @@ use crate::common::SEGMENT_BYTES;
 use crate::lazy_log::{LOG, LazyLog, Watched};
 
 #[test]
-fn g48_a_start_reads_one_volume_for_several_segments_and_lists_few_of_their_records() {
+fn g48_a_start_reads_one_tome_for_several_segments_and_lists_few_of_their_records() {
     let mut log = LazyLog::of_runs(1);
     log.fill_to(1);
     let for_the_end = log.skim().1;
     log.fill_to(201);
     let (whole, (skimmed, bytes)) = (log.scan(), log.skim());
     assert_same(&log, &skimmed, &whole);
-    assert!(skimmed.volumes.iter().copied().eq((0..200).step_by(4).map(SegmentId)));
+    assert!(skimmed.tomes.iter().copied().eq((0..200).step_by(4).map(SegmentId)));
     assert!(bytes <= for_the_end + 50 * BLOCK_BYTES as u64 + SEGMENT_BYTES, "{bytes} bytes were read");
     assert!(2 * skimmed.records.len() < whole.records.len(), "{} records", skimmed.records.len());
     assert!(log.durable.iter().all(|(entry, _)| matches!(entry, Entry::Run { .. })));
 }
 
 #[test]
-fn g48_other_logs_get_no_volumes() {
+fn g48_other_logs_get_no_tomes() {
     let mut log = LazyLog::new(1);
     log.fill_to(20);
-    assert_eq!(volumes_in(&log.scan()).count(), 0);
+    assert_eq!(tomes_in(&log.scan()).count(), 0);
 }
 
 #[test]
-fn g48_l5_after_any_crash_volumes_give_what_the_records_give_and_lost_ones_are_written_again() {
+fn g48_l5_after_any_crash_tomes_give_what_the_records_give_and_lost_ones_are_written_again() {
     let mut read = 0;
     for seed in 0..30 {
         let mut log = LazyLog::of_runs(seed);
@@ -47,36 +47,36 @@ fn g48_l5_after_any_crash_volumes_give_what_the_records_give_and_lost_ones_are_w
             log.device.crash(log.random.next_u64());
             let (whole, skimmed) = (log.scan(), log.skim().0);
             assert_same(&log, &skimmed, &whole);
-            read += skimmed.volumes.len();
+            read += skimmed.tomes.len();
             log.restart();
         }
         log.fill_to(log.log.durable_segment().0 + 1);
         let kept = log.log.first_segment().0.div_ceil(4)..log.log.durable_segment().0 / 4;
-        let expected = Vec::from_iter(kept.map(|volume| SegmentId(4 * volume)));
-        assert_eq!(log.skim().0.volumes, expected, "seed {seed}");
-        let written = volumes_in(&log.scan()).filter(|(first, _)| expected.contains(first)).count();
-        assert_eq!(written, expected.len(), "seed {seed} has a volume twice");
+        let expected = Vec::from_iter(kept.map(|tome| SegmentId(4 * tome)));
+        assert_eq!(log.skim().0.tomes, expected, "seed {seed}");
+        let written = tomes_in(&log.scan()).filter(|(first, _)| expected.contains(first)).count();
+        assert_eq!(written, expected.len(), "seed {seed} has a tome twice");
     }
-    assert!(read > 200, "{read} volumes were read");
+    assert!(read > 200, "{read} tomes were read");
 }
 
 #[test]
-fn g48_contents_stand_in_for_a_damaged_volume_until_the_log_has_another() {
+fn g48_contents_stand_in_for_a_damaged_tome_until_the_log_has_another() {
     let mut log = LazyLog::of_runs(2);
     log.fill_to(13);
     let whole = log.scan();
-    let (_, RecordLocation { segment, offset, .. }) = volumes_in(&whole).nth(1).unwrap();
+    let (_, RecordLocation { segment, offset, .. }) = tomes_in(&whole).nth(1).unwrap();
     log.device.flip_bit(LOG, segment, offset + 200, 0);
     let skimmed = log.skim().0;
     assert_same(&log, &skimmed, &whole);
-    assert_eq!((&skimmed.volumes[..], skimmed.skipped.len()), (&[0, 8].map(SegmentId)[..], 13));
+    assert_eq!((&skimmed.tomes[..], skimmed.skipped.len()), (&[0, 8].map(SegmentId)[..], 13));
     log.restart();
     log.fill_to(14);
-    assert_eq!(log.skim().0.volumes, [0, 4, 8].map(SegmentId));
+    assert_eq!(log.skim().0.tomes, [0, 4, 8].map(SegmentId));
 }
 
 #[test]
-fn g48_l5_no_volume_hides_a_missing_segment() {
+fn g48_l5_no_tome_hides_a_missing_segment() {
     let mut log = LazyLog::of_runs(3);
     log.fill_to(9);
     for gone in (0..=9).map(SegmentId) {
@@ -86,14 +86,14 @@ fn g48_l5_no_volume_hides_a_missing_segment() {
     }
 }
 
-fn volumes_in(scan: &LogScan) -> impl Iterator<Item = (SegmentId, RecordLocation)> {
+fn tomes_in(scan: &LogScan) -> impl Iterator<Item = (SegmentId, RecordLocation)> {
     scan.records.iter().filter_map(|record| match record.header.entry {
-        Entry::Volume { first, .. } => Some((first, record.location)),
+        Entry::Tome { first, .. } => Some((first, record.location)),
         _ => None,
     })
 }
 
-/// With those that a volume has left out.
+/// With those that a tome has left out.
 fn all_records(scan: &LogScan) -> Vec<(Entry, RecordLocation)> {
     let mut all = Vec::new();
     for record in &scan.records {

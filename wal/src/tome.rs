@@ -1,4 +1,4 @@
-//! A **volume** lists the records of several segments of a log of runs, so a start needs one read for them all (G48).
+//! A **tome** lists the records of several segments of a log of runs, so a start needs one read for them all (G48).
 //!
 //! It has the rows of their contents (`contents.rs`), one segment after the other. Where equally long records of one
 //! run follow each other, it has only the first and the last. Those two tell where the others lie.
@@ -10,18 +10,18 @@ use crate::contents::{Rows, decode_rows};
 use crate::header::{Entry, LogIdentity, RecordHeader};
 use crate::operation::SegmentId;
 
-/// The segments whose volume has this one. Small segments have small records, so their volumes take fewer.
+/// The segments whose tome has this one. Small segments have small records, so their tomes take fewer.
 pub(crate) fn segments_beside(identity: &LogIdentity, segment: SegmentId) -> Range<SegmentId> {
     let count = (identity.segment_bytes >> 20).clamp(4, 64);
     let first = segment.0 - segment.0 % count;
     SegmentId(first)..SegmentId(first + count)
 }
 
-/// The headers that a volume has of a segment with these. None if the segment is not of a log of runs.
+/// The headers that a tome has of a segment with these. None if the segment is not of a log of runs.
 pub(crate) fn abridge(headers: impl Iterator<Item = RecordHeader>) -> Option<Vec<RecordHeader>> {
     let mut kept: Vec<RecordHeader> = Vec::new();
     for header in headers {
-        if !belongs_in_volume(&header.entry) {
+        if !belongs_in_tome(&header.entry) {
             return None;
         }
         if let [.., before, last] = &kept[..]
@@ -35,8 +35,8 @@ pub(crate) fn abridge(headers: impl Iterator<Item = RecordHeader>) -> Option<Vec
     Some(kept)
 }
 
-fn belongs_in_volume(entry: &Entry) -> bool {
-    matches!(entry, Entry::Run { .. } | Entry::Contents { .. } | Entry::Volume { .. } | Entry::Idle)
+fn belongs_in_tome(entry: &Entry) -> bool {
+    matches!(entry, Entry::Run { .. } | Entry::Contents { .. } | Entry::Tome { .. } | Entry::Idle)
 }
 
 /// How many records lie between these two, if all are of one run, are equally long, and fill that space.
@@ -50,7 +50,7 @@ pub(crate) fn records_between(before: &RecordHeader, after: &RecordHeader) -> Op
     (is_alike && distance.is_multiple_of(bytes)).then_some(distance / bytes - 1)
 }
 
-/// The payload of the volume with these headers.
+/// The payload of the tome with these headers.
 pub(crate) fn encode<'a>(identity: &LogIdentity, headers: impl Iterator<Item = &'a RecordHeader>) -> Vec<u8> {
     let mut rows = Rows::default();
     for header in headers {
@@ -59,9 +59,9 @@ pub(crate) fn encode<'a>(identity: &LogIdentity, headers: impl Iterator<Item = &
     rows.bytes().to_vec()
 }
 
-/// The headers in a payload. None unless they are a chain through all these segments, but for what a volume omits.
+/// The headers in a payload. None unless they are a chain through all these segments, but for what a tome omits.
 #[must_use]
-pub fn headers_in_volume(
+pub fn headers_in_tome(
     identity: &LogIdentity,
     segments: Range<SegmentId>,
     rows: &[u8],
