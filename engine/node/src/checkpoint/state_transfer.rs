@@ -22,7 +22,6 @@ use super::incoming::Incoming;
 use super::part::{Part, Progress, Written};
 use super::send::{Asked, Offered, OfferedPart};
 use super::{Checkpoints, Taking};
-use crate::execution::Execution;
 use crate::federation::PartReceived;
 use crate::messages::{ActiveCheckpoint, Resumption, ToControl};
 use crate::notices::Notice;
@@ -55,22 +54,23 @@ impl Checkpoints {
         }
     }
 
-    /// A shard gets its late index. So do the checkpoints that list its bare runs, which can then go to peers (G49).
+    /// The shard in this seat gets its late index. So do the checkpoints that list its bare runs, which can then go to
+    /// peers (G49).
     pub(crate) fn handle_late_index(
         &mut self,
-        execution: &mut Execution,
-        shard: ShardId,
+        seat: usize,
+        shards: &mut [Shard],
         index: Result<Arc<LateIndex>, Damage>,
     ) {
         if let Ok(index) = &index {
             for offered in [&mut self.offered].into_iter().chain(&mut self.reported) {
-                offered.complete(shard, &index.runs);
+                offered.complete(shards[seat].id(), &index.runs);
             }
             if let Some(taking) = &mut self.taking {
-                taking.parts[execution.seat_of(shard)].complete_runs(&index.runs);
+                taking.parts[seat].complete_runs(&index.runs);
             }
         }
-        execution.shard(shard).handle_late_index(index);
+        shards[seat].handle_late_index(index);
     }
 
     /// A peer asks for a record of this replica's checkpoint.

@@ -3,7 +3,7 @@
 //!
 //! It is stored as a run without rows. The top 32 bits of a hash choose a *bucket*, and each bucket has one page or
 //! more. A page has 0 as the bytes of its rows (2), its check (4), the number of its entries (2), and the entries. An
-//! entry is a word (4) and the number of a member (1). So memory needs nothing for a page, unless it continues a bucket.
+//! entry is a word (4) and the number of a member (1). Memory knows only the pages that continue a bucket.
 
 use alloc::vec::Vec;
 use core::ops::{Range, RangeInclusive};
