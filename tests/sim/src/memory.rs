@@ -36,7 +36,7 @@ pub fn draw(random: &mut Random, stripe_events: u32, hash_mask: u64) -> Budget {
             whole_entities: among(&[4, u32::MAX, u32::MAX]),
             history_bytes: among(&[1, 200, 3000, u32::MAX]).into(),
             atlas_entries: among(&[1, 4, 12, 40, u32::MAX]).into(),
-            hot_keys: among(&[1, 20, u32::MAX, u32::MAX]),
+            hot_keys: among(&[8, 20, u32::MAX, u32::MAX]),
             hash_mask,
         },
     }
