@@ -23,7 +23,7 @@ pub(crate) struct Boot {
     pub(crate) published: u64,
     /// The indexes that are still to be read, and for how many runs of a core the next one waits (G46).
     pub(crate) late_loads: Vec<LateLoad>,
-    pub(crate) late_for: u64,
+    late_for: u64,
 }
 
 impl Replica {
@@ -137,7 +137,8 @@ impl Replica {
     /// A core runs. The next late index may be due, and is read from the disk as that is by now.
     pub(crate) fn load_late(&mut self) {
         self.boot.late_for = self.boot.late_for.saturating_sub(1);
-        let Some(load) = self.boot.late_loads.pop_if(|_| self.boot.late_for == 0) else { return };
+        let is_due = self.boot.late_for == 0 && !self.withholds_late_index;
+        let Some(load) = self.boot.late_loads.pop_if(|_| is_due) else { return };
         let message = load.run(&mut InTurn(&mut self.disk.device));
         let owner = self.shape.layout().owner(load.shard());
         self.channels[self.cores.len()][usize::from(owner.0)].push_back(message);

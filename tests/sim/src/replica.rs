@@ -210,6 +210,8 @@ pub struct Replica {
     pub(crate) found: Option<LeftCheckpoint>,
     /// Digests are given to replay with a bit flipped.
     pub falsify_digests: bool,
+    /// No late index comes while this is so.
+    pub(crate) withholds_late_index: bool,
     /// What it sends of a checkpoint has a wrong bit.
     pub spoils_parts: bool,
     pub(crate) invariants_every_steps: u64,
@@ -298,6 +300,7 @@ impl Replica {
             lose_one_in: 0,
             found: None,
             falsify_digests: false,
+            withholds_late_index: false,
             spoils_parts: false,
             invariants_every_steps: options.invariants_every_steps,
             whole_events: 1,

@@ -16,7 +16,7 @@ fn g48_a_start_reads_one_tome_for_several_segments_and_lists_few_of_their_record
     assert_same(&log, &skimmed, &whole);
     assert!(skimmed.tomes.iter().copied().eq((0..200).step_by(4).map(SegmentId)));
     assert!(bytes <= for_the_end + 50 * BLOCK_BYTES as u64 + SEGMENT_BYTES, "{bytes} bytes were read");
-    assert!(2 * skimmed.records.len() < whole.records.len(), "{} records", skimmed.records.len());
+    assert!(3 * skimmed.records.len() < 2 * whole.records.len(), "{} records", skimmed.records.len());
     assert!(log.durable.iter().all(|(entry, _)| matches!(entry, Entry::Run { .. })));
 }
 

@@ -94,10 +94,10 @@ impl ClusterWorld {
         (0..3).for_each(|replica| world.down(replica, Down::Process));
         world.cluster.replicas[2].rebuild();
         world.cluster.replicas[2].expected.doubt = true;
+        world.cluster.replicas[..2].iter_mut().for_each(|peer| peer.withholds_late_index = true);
         (0..3).for_each(|replica| world.start(replica));
-        for peer in &mut world.cluster.replicas[..2] {
+        for peer in &world.cluster.replicas[..2] {
             hold!("healing", peer.boot.late_loads.iter().any(|load| load.bare_runs() > 0), "nothing is bare");
-            peer.boot.late_for = u64::MAX;
         }
         let checkpoints = world.cluster.replicas[0].seen.checkpoints + 2;
         world.run_until_acting("the peers go on", 400_000, |world| {
@@ -108,7 +108,7 @@ impl ClusterWorld {
         hold!("healing", (1..=2).contains(&told), "G49: {told} notices say that the copy waits");
         // No further checkpoint comes, so the peers must send one that has listed bare runs.
         world.await_answers();
-        world.cluster.replicas[..2].iter_mut().for_each(|peer| peer.boot.late_for = 0);
+        world.cluster.replicas[..2].iter_mut().for_each(|peer| peer.withholds_late_index = false);
         world.wait("it is rebuilt", |world| world.cluster.replicas[2].is_ready());
         world.finish();
         world
