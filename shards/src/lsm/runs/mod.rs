@@ -674,8 +674,8 @@ impl Runs {
         let large = merge.inputs.runs.iter().filter(|run| run.is_large(&self.grain));
         let atlases = self.now.atlases_of(AtlasKind::Rows).filter(|atlas| merge.is_full() && atlas.id < id);
         let former = former_of(large.chain(atlases));
-        // A full merge also drops rows of what has gone before it.
-        if merge.is_full() || !former.ids.is_empty() {
+        // Any merge may drop rows that came from an earlier former run.
+        if !former.ids.is_empty() || !merge.dropped.is_empty() {
             self.memos.keep_former(Former { dropped: core::mem::take(&mut merge.dropped), ..former });
         }
     }

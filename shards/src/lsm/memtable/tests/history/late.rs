@@ -340,6 +340,22 @@ fn g47_no_memo_hides_history_that_an_atlas_has_although_it_was_merged_since() {
 }
 
 #[test]
+fn g47_no_memo_hides_a_row_of_a_large_run_that_a_later_small_merge_has_dropped() {
+    let mut shelved = Shelved::charting(Grain { atlas_entries: 400, ..grain(1 << 20, u64::MAX) });
+    shelved.add(0..100);
+    shelved.store.purge();
+    shelved.checkpoint();
+    let listed = shelved.checkpoint();
+    for id in 0..100 {
+        shelved.put(id, None);
+        shelved.checkpoint();
+    }
+    assert!(shelved.store.entities.runs.rows() < 20);
+    shelved.reads_for(0..400, |_| None);
+    shelved.started_late(&listed, &shelved.memos).shelved.reads_for(0..100, added);
+}
+
+#[test]
 fn g47_no_memo_hides_history_that_a_full_merge_reads() {
     let mut shelved = Shelved::of_large_pages(8000);
     shelved.add(0..2500);
