@@ -183,10 +183,11 @@ impl Survey<'_> {
     }
 
     /// Each full merge writes the atlases anew. Those of many keys beside few rows would bring the next one about.
-    /// An entry takes about 8 bytes, so an eighth of the smallest log that merges is always allowed.
+    /// An entry of a full page takes about 8 bytes, and an eighth of the smallest log that merges is always allowed.
     fn is_worth_charting(&self, sources: &[Source], grain: &Grain) -> bool {
         let rows: u64 = self.now.runs.iter().map(|run| run.shape.rows).sum();
-        entries_of(sources) <= rows.max(grain.full_merge_bytes / 64)
+        let entry_bytes = (8 * PAGE_ENTRIES_MAX / page_entries(grain)) as u64;
+        entries_of(sources) <= rows.max(grain.full_merge_bytes / 8 / entry_bytes)
     }
 }
 
@@ -198,8 +199,8 @@ impl Chart {
         }
         let room = page_entries(&new.grain) as u64;
         let extra = if kind == AtlasKind::Keys { EXTRA_SLOTS * sources.len() as u64 } else { 0 };
-        // Few buckets are to need a second page.
-        let planned = (room * 9 / 10).saturating_sub(extra).max(room / 2);
+        // Few buckets are to need a second page. Where pages are small, the extra slots must not outnumber the keys.
+        let planned = (room * 9 / 10).saturating_sub(extra).max(room / 2).max(extra);
         let buckets = entries_of(&sources).div_ceil(planned).max(1);
         Chart { kind, writer, sources, replaces, buckets, next_bucket: 0, owed: 0 }
     }

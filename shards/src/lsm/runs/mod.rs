@@ -75,7 +75,7 @@ pub use sorting::{Sorted, Unsorted};
 
 use crate::Name;
 use crate::grain::Grain;
-use crate::lsm::disk::{Disk, Place};
+use crate::lsm::disk::{BLOCK_BYTES, Disk, Place};
 use crate::state::State;
 use batch::Batch;
 use charting::{Charted, Charting, Survey};
@@ -433,6 +433,8 @@ impl Runs {
         let (Some(first), Some(last)) = (places().min(), places().max()) else { return false };
         let sum = |of: fn(&Run) -> u64| self.all().iter().map(|run| of(run)).sum::<u64>();
         let row_bytes: u64 = sum(|run| run.shape.row_bytes) / sum(|run| run.shape.rows).max(1);
+        // Where a page takes few rows, the merged run would be as long again, and one full merge would follow another.
+        let row_bytes = row_bytes.max(BLOCK_BYTES as u64 / u64::from(self.grain.page_rows));
         let span: u64 = last.offset.saturating_sub(first.offset);
         let is_due: bool = span >= self.grain.full_merge_bytes && 2 * span >= 5 * entities * row_bytes;
         is_due && self.all().len() > 1 && !self.merges.iter().any(Merge::is_full) && !self.is_late()

@@ -364,6 +364,20 @@ fn g27_the_disk_stays_bounded_where_every_row_of_history_changes() {
 }
 
 #[test]
+fn g16_no_full_merge_begins_that_could_not_shorten_the_log() {
+    for page_rows in [1, 5, u32::MAX] {
+        let mut shelved = Shelved::new(Grain { page_rows, full_merge_bytes: 0, ..grain(1 << 20, u64::MAX) });
+        for id in 0..3000 {
+            shelved.put(id, Some(&[1; 40]));
+        }
+        shelved.checkpoint();
+        shelved.put(0, Some(&[2; 40]));
+        shelved.checkpoint();
+        assert_eq!(shelved.store.counts().full_merges, 0, "with {page_rows} rows on a page");
+    }
+}
+
+#[test]
 fn g10_an_entity_is_created_although_a_filter_has_come_to_match_it_and_a_load_has_begun() {
     // With one hash for all, each filter matches each name.
     let mut shelved = Shelved::new(grain(1, 0));

@@ -28,6 +28,22 @@ impl KeyTables for NoTables {
     }
 }
 
+/// Eight tables with evenly spread keys. Like real ones, each adds slots of other buckets.
+struct EvenTables {
+    keys_each: u64,
+}
+
+impl KeyTables for EvenTables {
+    fn stored(&self) -> Vec<(Member, u64)> {
+        (0..8).map(|table| (Member([table; 4]), self.keys_each)).collect()
+    }
+
+    fn slots(&self, _: &Member, tops: RangeInclusive<u32>, take: &mut dyn FnMut(u32)) {
+        let slot_of = |top: u32| ((u64::from(top) * self.keys_each) >> 32) as u32;
+        (slot_of(*tops.start())..slot_of(*tops.end()) + 32).for_each(take);
+    }
+}
+
 /// A store that has started without its whole index.
 struct Late {
     shelved: Shelved,
@@ -184,6 +200,31 @@ proptest! {
             }
         }
         prop_assert!(bare_runs > 0);
+    }
+}
+
+#[test]
+fn g45_an_atlas_of_keys_does_not_bring_the_next_full_merge_about() {
+    let full_merge_bytes = 2_000_000;
+    for page_rows in [1, 5, u32::MAX] {
+        for keys_each in [15, 90, 3000, 30_000] {
+            let grain = Grain { page_rows, full_merge_bytes, atlas_entries: 4, ..grain(1 << 20, u64::MAX) };
+            let mut shelved = Shelved::new(grain);
+            shelved.store.entities.runs.new.tags_pages = true;
+            shelved.put(0, Some(&[1]));
+            shelved.checkpoint();
+            shelved.store.prepare_starts();
+            let tables = EvenTables { keys_each };
+            while shelved.store.entities.runs.chart(true, &tables, &mut shelved.store.disk) | shelved.serve()
+            {
+            }
+            let written = shelved.log.len() as u64;
+            assert!(
+                written < full_merge_bytes / 2,
+                "{written} bytes: {page_rows} rows a page, {keys_each} keys"
+            );
+            assert!(keys_each > 15 || shelved.store.counts().atlases == 1, "a few keys get their atlas");
+        }
     }
 }
 
