@@ -119,6 +119,16 @@ def f8_install_restarts_only_while_the_others_are_ready(folder):
         assert f"{C}:{port} is not known to be ready" in fleet.ssh(B, may_stop.replace("--wait 60", "").replace(f"{A}:{port},", ""), code=1)
 
 
+def f8_a_status_from_before_the_question_does_not_count(folder):
+    with Fleet(folder) as fleet:
+        fleet.found(3)
+        at = f"--http {A}:{fleet.port + 4} --identity /etc/assize/replica.pem"
+        fleet.ssh(A, f"assize cluster may-stop {at} --wait 60")
+        # The replica keeps what the others have told it for the status, as it does for an open dashboard.
+        look_and_kill = f"assize ctl status {at}; kill -9 $(cat ../{C}/pid)"
+        assert "replica 2 is not reached" in fleet.ssh(A, f"{look_and_kill}; assize cluster may-stop {at}", code=1)
+
+
 def a_cluster_of_one_restarts_whatever_its_follower_does(folder):
     with Fleet(folder) as fleet:
         fleet.found(1)
@@ -139,5 +149,6 @@ CASES = [
     f7_a_replica_that_is_down_is_mended_first,
     f7_a_cluster_shrinks_only_to_hosts_that_are_ready,
     f8_install_restarts_only_while_the_others_are_ready,
+    f8_a_status_from_before_the_question_does_not_count,
     a_cluster_of_one_restarts_whatever_its_follower_does,
 ]

@@ -50,7 +50,7 @@ pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus
     let (own, list) = (faces.about.replica, faces.bulletin.read().list);
     let mut seen = faces.neighbours.0.lock().await;
     let has_changed: bool = !seen.last.keys().eq(faces.bulletin.read().places.keys());
-    if has_changed || seen.asked_at.is_none_or(|asked| asked.elapsed() >= ASKED_EVERY) {
+    if has_changed || seen.asked_at.is_none_or(|asked| asked.elapsed() >= ClusterStatus::ASKED_EVERY) {
         seen.ask(&faces).await;
     }
     let replicas = seen.last.iter().map(|(&replica, last)| {
@@ -168,9 +168,6 @@ async fn ask(gate: &Gate, replica: usize, host: &str, port: u16) -> Result<Value
 pub(crate) fn shown(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
-
-/// However many look on, the others are asked no more often than that.
-const ASKED_EVERY: Duration = Duration::from_millis(400);
 
 /// On a network that serves a cluster, a status that takes longer is news by itself.
 const ANSWERED_WITHIN: Duration = Duration::from_millis(700);

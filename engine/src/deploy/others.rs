@@ -1,6 +1,7 @@
 //! Whether the replica on this host may stop (F8). `assize install` and the chart's pods ask so.
 
 use std::net::IpAddr;
+use std::thread;
 use std::time::Duration;
 
 use assize_api::{ClusterStatus, ReplicaSeen, Role};
@@ -31,8 +32,16 @@ pub(super) fn is_ready(http: &Address) -> Option<bool> {
     Some(text == "ready\n")
 }
 
-/// The replica knows the present members and their ports. A list in a file may be out of date, so it comes second.
+/// The first answer may repeat what a voter said just before it died. The second one is from after this call began.
+/// Asking twice works with the replicas of earlier releases, too, which an upgrade has to ask.
 fn may_stop(command: &MayStop) -> Result<(), String> {
+    ask_once(command)?;
+    thread::sleep(ClusterStatus::ASKED_EVERY);
+    ask_once(command)
+}
+
+/// The replica knows the present members and their ports. A list in a file may be out of date, so it comes second.
+fn ask_once(command: &MayStop) -> Result<(), String> {
     let why: String = match view_of_replica(command) {
         Ok(Some(view)) => return other_voters_ready(&view),
         Ok(None) => return Ok(()),

@@ -1,6 +1,7 @@
 //! The answers about the cluster: its replicas, its members, its sources, and who asks.
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +56,9 @@ pub struct ClusterStatus<S = Status> {
 }
 
 impl ClusterStatus {
+    /// However many look on, a replica asks the others no more often than that. Until then it repeats what they said.
+    pub const ASKED_EVERY: Duration = Duration::from_millis(400);
+
     /// The replica of this number.
     #[must_use]
     pub fn replica(&self, number: u8) -> Option<&ReplicaSeen> {
