@@ -6,7 +6,7 @@ use assize_api::{EntityAnswer, QueryResult, ReadConsistency};
 use assize_client::{AnswerOwned, EntityRead, NewEvent, QueryAnswer};
 use assize_domain::notation::{DomainName, ExactJson};
 use assize_domain::reach::ReachReason;
-use assize_domain::{Domain, Payload};
+use assize_domain::{Domain, Payload, TransactionReason};
 use assize_node::access::is_inspection;
 use assize_wire::event::{Event, encode_event};
 use assize_wire::outcome::Status;
@@ -279,6 +279,8 @@ impl Asker<'_> {
                 (Status::Applied, ..) => return Ok(()),
                 // This replica has encoded the scan, so only its index can be unknown.
                 (_, Some(name), _) if self.is_scan && name == "malformed" => INDEX_NOT_IN_FORCE.to_owned(),
+                // Only `entities` makes a transaction, and its caller knows of none.
+                _ if reason == TransactionReason::TooLarge.number() => TOO_MANY_NAMES.to_owned(),
                 (_, Some(name), Some(words)) if name != words => format!("{name}: {words}"),
                 (_, Some(name), _) => name,
                 _ => format!("{status}: the replica's log says why"),
@@ -291,3 +293,6 @@ const LOOKED_AGAIN_AFTER: Duration = Duration::from_millis(10);
 
 const INDEX_NOT_IN_FORCE: &str = "malformed: this index is not in force yet. `assizectl status` shows the sweep that fills it. \
     After that a publish or `[logic]` must bring in the version that reads it";
+
+const TOO_MANY_NAMES: &str = "too_large: ask for fewer entities at once. Each name counts with the largest response of its domain, \
+    also if the entity is small or absent";

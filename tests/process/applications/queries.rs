@@ -27,3 +27,18 @@ fn a_query_of_no_entities_is_refused_in_its_own_words() {
     assert_eq!(answer.status, 400);
     assert_eq!(answer.json()["detail"], "`entities` is empty: name at least one entity");
 }
+
+#[test]
+fn a_query_of_too_many_entities_is_told_to_ask_for_fewer() {
+    let site = single();
+    let engine = site.start();
+    let ask = |count: u32| {
+        let names: Vec<String> = (0..count).map(|at| format!("account:a{at}")).collect();
+        query(&engine, json!({"domain": "ledger", "entities": names}))
+    };
+    assert_eq!(ask(1400).status, 200);
+    let answer = ask(2048);
+    assert_eq!(answer.status, 422);
+    let detail = answer.json()["detail"].to_string();
+    assert!(detail.starts_with("\"too_large: ask for fewer entities"), "{detail}");
+}
