@@ -35,6 +35,11 @@ impl Watch {
         self.watched_ns >= since + self.patience_ns
     }
 
+    /// Whether a replica that has what the cluster had at `since` counts as caught up.
+    pub(crate) fn is_recent(&self, since: u64) -> bool {
+        self.watched_ns <= since + self.patience_ns / 8
+    }
+
     /// When a core that waits for something looks again.
     fn next_look(&self) -> u64 {
         self.looked_at + self.patience_ns / 8

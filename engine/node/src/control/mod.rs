@@ -12,6 +12,7 @@
 //! | `versions.rs` | which versions of the domains' logic are in force |
 //! | `loading.rs`, `publishing.rs` | a slot waits for its module, and a leader orders one |
 //! | `replay.rs` | slots that recovery found |
+//! | `catching_up.rs` | when a follower begins to serve |
 //! | `readiness.rs` | whether the replica can still serve |
 //! | `meetings.rs` | how a disk is noticed that was set back to an older copy |
 //! | `set_back.rs` | what follows from that |
@@ -22,6 +23,7 @@
 //! | `superblock.rs` | the one writer of the superblock: promises, disks, quarantine, the active checkpoint |
 //! | `checkpoints/` | when a checkpoint is taken or taken over, and that it becomes active |
 
+mod catching_up;
 mod checkpoints;
 mod clock_alarms;
 mod clocks;
@@ -51,6 +53,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::peer::{Chosen, ControlMessage, DocketMessage, Generation, Generations};
 use assize_wire::{Ballot, EngineVersion, ReplicaId, Slot, StreamTime};
 
+use catching_up::CatchingUp;
 use checkpoints::Activated;
 pub(crate) use checkpoints::Coordinator;
 pub use checkpoints::CoordinatorStart;
@@ -104,6 +107,7 @@ pub(crate) struct Control {
     releases: VecDeque<(Slot, Ballot)>,
     pub(crate) told: Told,
     clock_alarms: ClockAlarms,
+    catching_up: CatchingUp,
     readiness: Readiness,
     run_on: RunOn,
     throttle: throttle::Throttle,
@@ -167,6 +171,7 @@ impl Control {
             releases: VecDeque::new(),
             told: Told::through(tip),
             clock_alarms: ClockAlarms::default(),
+            catching_up: CatchingUp::default(),
             readiness: Readiness::default(),
             run_on: RunOn::default(),
             throttle: Default::default(),

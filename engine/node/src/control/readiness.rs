@@ -59,6 +59,11 @@ impl Readiness {
         self.of_cores.extend(ailment.map(|ailment| (core, ailment)));
     }
 
+    /// The leader's last slot, as far as it has said.
+    pub(super) fn formed(&self) -> Slot {
+        self.goal
+    }
+
     /// Whether any other replica had better lead. Logs fill everywhere at once.
     pub(super) fn is_unfit(&self) -> bool {
         self.bad_certificate || self.of_cores.values().any(|ailment| !matches!(ailment, Ailment::Full(_)))
@@ -165,6 +170,6 @@ impl Readiness {
         }
         self.sample = (self.goal, now);
         // It has caught up once it reaches a goal soon after it heard of it.
-        self.told.filter(|_| now > since + watch.patience_ns / 8)
+        self.told.filter(|_| !watch.is_recent(since))
     }
 }

@@ -262,7 +262,12 @@ impl Control {
         }
         // A leader tells that it serves when it admits.
         let follows = leader.is_some_and(|leader| leader != at.greeting.replica);
-        if !self.told.ready && follows && self.docket.is_ready() {
+        if self.told.ready || !follows {
+            return any;
+        }
+        let published: Slot = self.docket.watermarks().published;
+        if self.catching_up.poll_near(published, self.readiness.formed(), &at.watch) && self.docket.is_ready()
+        {
             self.told.ready = true;
             out.send_all(at, || CoreMessage::Ready);
             any = true;

@@ -3,6 +3,7 @@
 //! Each case panics when a checker finds something.
 
 use assize_node::{Core, LogIds};
+use assize_shards::limits::WINDOW_SLOTS_MAX;
 use assize_shards::{Budget, Grain};
 use assize_wal::follow::read_record;
 use assize_wal::memory::Random;
@@ -101,6 +102,43 @@ impl ClusterWorld {
         world.with_slow_reads(&[slow], SECOND_NS / 8, "E1: the end of the copy", |world| {
             world.cluster.replicas[slow].seen.taken_over > before
         });
+        world
+    }
+
+    /// R2: a follower starts with a slow disk, and the others go on while it executes what it has missed.
+    #[must_use]
+    pub fn slow_follower_starts(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        let slow: usize = world.cluster.leader().map_or(0, |leader| (leader + 1) % 3);
+        world.down(slow, Down::Process);
+        world.keep_down();
+        world.run(2_000);
+        world.restart_again();
+        world.start(slow);
+        world.cluster.replicas[slow].disk.slow_reads = Some([].into());
+        let began: u64 = world.cluster.now_ns;
+        // How many slots were chosen before each twentieth of a second.
+        let mut chosen: Vec<u64> = Vec::new();
+        while !world.cluster.replicas[slow].is_ready() {
+            let passed_ns: u64 = world.cluster.now_ns - began;
+            hold!("liveness", passed_ns < 200 * SECOND_NS, "R2: it is never ready: {}", world.state());
+            if passed_ns >= chosen.len() as u64 * SECOND_NS / 20 {
+                chosen.push(world.checkers.log().len() as u64);
+                if passed_ns < 10 * SECOND_NS {
+                    world.clients.act(&mut world.cluster, &mut world.checkers);
+                }
+            }
+            world.pass(SECOND_NS / 500);
+            world.cluster.replicas[slow].disk.let_read();
+        }
+        let a_second_ago: u64 = chosen[chosen.len().saturating_sub(20)];
+        let published: u64 = world.cluster.replicas[slow].watermarks().published.0;
+        hold!(
+            "readiness",
+            published + WINDOW_SLOTS_MAX >= a_second_ago,
+            "R2: it is ready at slot {published}, and {a_second_ago} were chosen a second ago"
+        );
+        world.finish_with_quick_reads();
         world
     }
 

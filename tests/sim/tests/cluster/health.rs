@@ -36,6 +36,12 @@ fn r6_a_leader_or_follower_that_cannot_serve_says_so_until_it_has_caught_up() {
     });
 }
 
+/// FollowerServesWhenNear
+#[test]
+fn r2_a_follower_that_starts_under_load_is_ready_only_once_it_is_near() {
+    each_seed("r2_a_follower_that_starts", 0..4, |seed| _ = ClusterWorld::slow_follower_starts(seed));
+}
+
 #[test]
 fn r6_an_ordinary_election_changes_nothing() {
     each_seed("r6_an_ordinary_election", 0..4, |seed| {
