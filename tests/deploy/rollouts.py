@@ -115,6 +115,8 @@ def f8_install_restarts_only_while_the_others_are_ready(folder):
         may_stop = f"assize cluster may-stop --http {B}:{port} --identity /etc/assize/replica.pem --wait 60 --others {A}:{port},{C}:{port}"
         fleet.ssh(B, may_stop)
         fleet.kill(B)
+        one_twice = may_stop.replace("--wait 60", "").replace(f"{C}:{port}", f"{A}:{port}")
+        assert "the others that were asked are only 1 of the cluster's 3 voters" in fleet.ssh(B, one_twice, code=1)
         fleet.kill(C)
         assert f"{C}:{port} is not known to be ready" in fleet.ssh(B, may_stop.replace("--wait 60", "").replace(f"{A}:{port},", ""), code=1)
 

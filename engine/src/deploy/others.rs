@@ -1,10 +1,11 @@
 //! Whether the replica on this host may stop (F8). `assize install` and the chart's pods ask so.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::thread;
 use std::time::Duration;
 
-use assize_api::{ClusterStatus, ReplicaSeen, Role};
+use assize_api::{ClusterStatus, ReplicaSeen, Role, Status};
 use assize_tools::web::Web;
 use serde_json::Value;
 
@@ -52,8 +53,36 @@ fn ask_once(command: &MayStop) -> Result<(), String> {
     }
     match command.others.iter().find(|other| is_ready(other) != Some(true)) {
         Some(other) => Err(format!("{other} is not known to be ready, and {why}")),
-        None => Ok(()),
+        None => names_enough(&statuses_of_others(command)).map_err(|lack| format!("{lack}, and {why}")),
     }
+}
+
+/// Empty unless all of them answer. A status needs a right, which `/readyz` does not, and then the list is believed.
+fn statuses_of_others(command: &MayStop) -> Vec<Status> {
+    let Ok(web) = Web::new(ANSWERED_WITHIN, command.identity.as_deref()) else { return Vec::new() };
+    let status_of = |other: &Address| match fetch(&web, other, "/v1/status") {
+        Ok((200, text)) => serde_json::from_str(&text).ok(),
+        _ => None,
+    };
+    command.others.iter().map(status_of).collect::<Option<_>>().unwrap_or_default()
+}
+
+/// Whether these are all voters but one. A list may leave one out, or have two addresses of the same replica.
+fn names_enough(others: &[Status]) -> Result<(), String> {
+    let Some(newest) = others.iter().max_by_key(|status| status.list) else { return Ok(()) };
+    if others.iter().any(|status| status.cluster != newest.cluster) {
+        return Err("the others that were asked belong to different clusters".to_owned());
+    }
+    let voters: BTreeSet<u8> =
+        others.iter().filter(|status| status.role == Role::Voter).map(|status| status.replica).collect();
+    if voters.len() + 1 < usize::from(newest.replicas) {
+        return Err(format!(
+            "the others that were asked are only {} of the cluster's {} voters",
+            voters.len(),
+            newest.replicas
+        ));
+    }
+    Ok(())
 }
 
 /// `None` if it takes no part in the cluster: it reads its logs, has an empty disk, or waits for a person.
@@ -101,9 +130,19 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {
-    use assize_api::Status;
-
     use super::*;
+
+    #[test]
+    fn f8_a_list_of_others_has_all_voters_but_one() {
+        let voter = |replica: u8| Status { replica, replicas: 3, role: Role::Voter, ..Status::default() };
+        assert_eq!(names_enough(&[voter(0), voter(2)]), Ok(()));
+        let too_few = Err("the others that were asked are only 1 of the cluster's 3 voters".to_owned());
+        assert_eq!(names_enough(&[voter(0)]), too_few);
+        assert_eq!(names_enough(&[voter(0), voter(0)]), too_few);
+        assert_eq!(names_enough(&[voter(0), Status { role: Role::Learner, ..voter(3) }]), too_few);
+        assert!(names_enough(&[voter(0), Status { list: 1, replicas: 4, ..voter(2) }]).is_err());
+        assert!(names_enough(&[voter(0), Status { cluster: "other".to_owned(), ..voter(2) }]).is_err());
+    }
 
     #[test]
     fn f8_only_voters_that_answered_count_as_ready() {
