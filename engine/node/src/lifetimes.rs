@@ -7,26 +7,47 @@ use assize_shards::KeyLifetime;
 use assize_wire::StreamTime;
 use assize_wire::manifest::Manifest;
 
-/// Each with the time from which it holds, ascending. Never empty.
-pub(crate) struct Lifetimes(Vec<(StreamTime, KeyLifetime)>);
+#[derive(Default)]
+pub(crate) struct Lifetimes {
+    /// At the checkpoint that this start began from. Only shards store it, so a core without one waits to be told.
+    at_start: Option<KeyLifetime>,
+    /// The TTL of each list since then, with the time from which it holds; ascending.
+    ttls: Vec<(StreamTime, u64)>,
+}
 
 impl Lifetimes {
-    pub(crate) fn new(at_start: KeyLifetime) -> Lifetimes {
-        Lifetimes(Vec::from([(StreamTime(0), at_start)]))
+    pub(crate) fn handle_start(&mut self, lifetime: KeyLifetime) {
+        self.at_start = Some(lifetime);
     }
 
     /// The next slot is chosen.
     pub(crate) fn handle_chosen(&mut self, manifest: &Manifest) {
-        let last = self.0[self.0.len() - 1].1;
-        if let Some(list) = manifest.list().filter(|list| list.parameters.ttl_ns != last.ttl_ns) {
-            self.0.push((manifest.time, last.changed_to(list.parameters.ttl_ns, manifest.time)));
-        }
+        self.ttls.extend(manifest.list().map(|list| (manifest.time, list.parameters.ttl_ns)));
     }
 
     /// No key that is live after a slot of this time is as old. Several slots may have one time.
     pub(crate) fn at(&self, time: StreamTime) -> u64 {
-        let first = self.0.partition_point(|(from, _)| *from < time).saturating_sub(1);
-        let holding = self.0[first..].iter().take_while(|(from, _)| *from <= time);
-        holding.map(|(_, lifetime)| lifetime.at(time)).max().unwrap_or_default()
+        let Some(mut lifetime) = self.at_start else { return u64::MAX };
+        let mut longest_ns: u64 = 0;
+        for &(from, ttl_ns) in self.ttls.iter().take_while(|(from, _)| *from <= time) {
+            if from == time {
+                longest_ns = longest_ns.max(lifetime.at(time));
+            }
+            lifetime = lifetime.changed_to(ttl_ns, from);
+        }
+        longest_ns.max(lifetime.at(time))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn v12_a_core_keeps_all_outcomes_until_it_knows_the_lifetime_at_its_checkpoint() {
+        let mut lifetimes = Lifetimes { at_start: None, ttls: Vec::from([(StreamTime(1_000), 100)]) };
+        assert_eq!(lifetimes.at(StreamTime(1_200)), u64::MAX);
+        lifetimes.handle_start(KeyLifetime::of(400));
+        assert_eq!([999, 1_399, 1_400].map(|time| lifetimes.at(StreamTime(time))), [400, 400, 100]);
     }
 }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use assize_consensus::Offer;
 use assize_shards::disk::Damage;
-use assize_shards::{Exchange, LateIndex, Name, ReadEntity, StripeBytes};
+use assize_shards::{Exchange, KeyLifetime, LateIndex, Name, ReadEntity, StripeBytes};
 use assize_wal::{LogCut, Mark, Quarantine};
 use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::{ChosenList, Ordered};
@@ -231,6 +231,8 @@ pub enum CoreMessage {
     Ready,
     /// From the control core: why the replica cannot serve now, or that it can again (R6).
     Ailing(Option<Ailment>),
+    /// From the core of shard 0 to one without shards: how long keys lived at the checkpoint of this start (V12).
+    LifetimeAtStart(KeyLifetime),
     /// From the Docket: who leads.
     Leader(Option<ReplicaId>),
     /// From the control core: the clock that clients are told is so many nanoseconds ahead of this replica's own.

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use assize_consensus::{Docket, DocketConfig, DocketStart};
 use assize_domain::DomainRegistry;
-use assize_shards::{KeyLifetime, PanicGuard, Rehearsal, Shard};
+use assize_shards::{PanicGuard, Rehearsal, Shard};
 use assize_wal::{Mark, Quarantine};
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::Chosen;
@@ -28,6 +28,7 @@ use crate::health::{Health, Watch};
 use crate::layout::Layout;
 use crate::lifetimes::Lifetimes;
 use crate::limits::UsherLimits;
+use crate::messages::CoreMessage;
 use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::sizing::{Sizes, Sizing};
@@ -134,12 +135,11 @@ impl Core {
             shard.store.prepare_starts();
             shard.handle_members(if canary::armed(Canary::OldVotersCompare) { first } else { members });
         }
-        let ttl_ns = list.as_ref().map_or(greeting.warden_ttl_ns, |list| list.parameters.ttl_ns);
-        let lifetime = shards.first().map_or(KeyLifetime::of(ttl_ns), Shard::key_lifetime);
         let mut control =
             control.map(|start| start.build(&members, own.1, &domains, logic, mark, quarantine.is_some()));
         control.iter_mut().for_each(|control| control.handle_kept_log(log_from));
         let mut out = Outbox::new(id);
+        let lifetimes: Lifetimes = share_lifetime(&shards, &layout, &mut out);
         storage.former.release(&[], &mut out);
         if control.is_some() {
             tell_of_exclusion(quarantine, members.has_dropped(greeting.replica), &mut out);
@@ -159,7 +159,7 @@ impl Core {
             greeting,
             list,
             members,
-            lifetimes: Lifetimes::new(lifetime),
+            lifetimes,
             now: Now::default(),
             watch: Watch::new(config.patience_ns),
             ailment: None,
@@ -197,6 +197,21 @@ impl Core {
             standing,
         }
     }
+}
+
+/// A core without shards may have outcomes from a start when it had some, and keeps them while their keys live (W2).
+/// The superblock's list cannot tell it for how long, since keys may still have an older TTL (V12).
+fn share_lifetime(shards: &[Shard], layout: &Layout, out: &mut Outbox) -> Lifetimes {
+    let mut lifetimes = Lifetimes::default();
+    if let Some(shard) = shards.first() {
+        lifetimes.handle_start(shard.key_lifetime());
+    }
+    if let Some(shard) = shards.iter().find(|shard| shard.id() == ShardId(0)) {
+        for core in layout.cores().filter(|core| layout.owned_by(*core).is_empty()) {
+            out.send(core, CoreMessage::LifetimeAtStart(shard.key_lifetime()));
+        }
+    }
+    lifetimes
 }
 
 /// What keeps a replica out of its cluster from the start.
