@@ -7,9 +7,11 @@ use std::collections::BTreeMap;
 
 use assize_module::{Candidate, Published, Refusal, Stage, Wish};
 use assize_wal::memory::Random;
+use assize_wire::EngineVersion;
 
 use super::world::ClusterWorld;
 use crate::checkers::hold;
+use crate::model::Model;
 use crate::modules::edition::Edition;
 use crate::modules::model::ModelModules;
 use crate::replica::Replica;
@@ -29,6 +31,8 @@ pub(super) struct Author {
     pub(super) interrupted: u64,
     /// Those for which the log had no room.
     unstored: u64,
+    /// A new cluster begins with version 6 if a replica that has rejoined leads it first, since its disk names no other.
+    began_older: bool,
 }
 
 struct Asked {
@@ -55,6 +59,7 @@ impl Author {
             reported: 0,
             interrupted: 0,
             unstored: 0,
+            began_older: false,
         }
     }
 
@@ -73,7 +78,8 @@ impl Author {
     }
 
     /// Hears how publishes have ended.
-    pub(super) fn take(&mut self, replicas: &mut [Replica], model: &ModelModules) {
+    pub(super) fn take(&mut self, replicas: &mut [Replica], model: &Model) {
+        self.began_older |= model.engine == EngineVersion::V6.0;
         for (at, replica) in replicas.iter_mut().enumerate().filter(|(_, it)| !it.modules.is_publishing()) {
             let Some(Asked { wanted, after }) = self.open.remove(&at) else { continue };
             let ended = replica.modules.poll_end().unwrap_or(Err(Refusal::NotLeading));
@@ -85,7 +91,7 @@ impl Author {
                         published.version >= after,
                         "{published:?} is reported after version {after}"
                     );
-                    self.check(wanted, published, model);
+                    self.check(wanted, published, &model.modules);
                 }
                 (Err(Refusal::NotLeading), _) => {
                     // A calm follower refuses at once, which interrupts nothing.
@@ -93,6 +99,13 @@ impl Author {
                 }
                 (Err(Refusal::NotStored | Refusal::Unconfirmed), _) => self.unstored += 1,
                 (Err(Refusal::Overtaken), _) | (Err(Refusal::Impossible(_)), Wanted::BackFrom(_)) => {}
+                (Err(Refusal::Impossible(why)), _)
+                    if self.began_older && why.contains("assizectl upgrade") =>
+                {
+                    if replica.is_up() {
+                        replica.order_version(EngineVersion::NEWEST);
+                    }
+                }
                 // A later edition has more reach.
                 (Err(Refusal::Breaches(_)), Wanted::Edition(edition)) if edition != self.next => {}
                 (Err(refusal), _) => panic!("[modules] {wanted:?} is refused: {refusal}"),

@@ -133,7 +133,7 @@ impl ClusterWorld {
             flooders.take(&mut self.cluster, &mut self.checkers);
         }
         if let Some(author) = &mut self.author {
-            author.take(&mut self.cluster.replicas, &self.checkers.model.modules);
+            author.take(&mut self.cluster.replicas, &self.checkers.model);
         }
         // The library sends nothing before it has connected.
         if !self.cluster.is_single() {

@@ -24,8 +24,12 @@ impl Replica {
                 // A bit that was turned on purpose differs from what was written before.
                 let is_found_out =
                     self.expected.doubt && reason.to_string().contains("was read back and is not");
+                // The reads with which a take-over checks its new runs can be spoiled like any other.
+                let is_misread: bool = self.seen.misreads > 0
+                    && reason.to_string().contains("what was written at log")
+                    && reason.to_string().ends_with("cannot be read back");
                 assert!(
-                    self.has_been_full || of_peers || is_found_out,
+                    self.has_been_full || of_peers || is_found_out || is_misread,
                     "a checkpoint after slot {} failed: {reason}",
                     end.slot
                 );
