@@ -164,6 +164,43 @@ impl ClusterWorld {
         world
     }
 
+    /// An operator shortens the TTL, and then moves the shard to another core. The first core has only the Docket, and
+    /// must keep its outcomes while keys have the old TTL (V12, W2).
+    ///
+    /// # Panics
+    /// When a checker finds a fault.
+    #[must_use]
+    pub fn moved_after_a_shorter_ttl(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::alone_of(
+            Shape {
+                ttl_ns: 60_000_000_000,
+                warden_capacity: 100_000,
+                checkpoint_bytes: 100 << 10,
+                ..Shape::smallest()
+            },
+            seed,
+        );
+        let take_checkpoints = |world: &mut ClusterWorld| {
+            let count: u64 = world.cluster.replicas[0].seen.checkpoints + 20;
+            world.run_until_acting("checkpoints come", STEPS, |world| {
+                world.cluster.replicas[0].seen.checkpoints >= count
+            });
+        };
+        take_checkpoints(&mut world);
+        world.order(ListChange::Set(ParameterChange { ttl_ns: Some(50_000_000), ..Default::default() }));
+        world.run_until("a list has it", STEPS, |world| world.checkers.newest_list.is_some());
+        take_checkpoints(&mut world);
+        for _ in 0..2 {
+            // The second start checks what the checkpoints have left.
+            world.down(0, Down::Process);
+            let shape: &mut Shape = &mut world.cluster.replicas[0].shape;
+            (shape.cores, shape.first_core) = (2, 1);
+            world.start(0);
+            take_checkpoints(&mut world);
+        }
+        world
+    }
+
     /// One replica has grown to three, leads them, and is idle. With it comes the list that added the two.
     fn grown(seed: u64) -> (ClusterWorld, ChosenList) {
         let mut world = ClusterWorld::alone(seed);
@@ -177,7 +214,11 @@ impl ClusterWorld {
 
     /// One replica, which leads.
     fn alone(seed: u64) -> ClusterWorld {
-        let shape = Shape { changes_members: true, lock: EngineVersion::V7, ..Shape::smallest() };
+        ClusterWorld::alone_of(Shape::smallest(), seed)
+    }
+
+    fn alone_of(shape: Shape, seed: u64) -> ClusterWorld {
+        let shape = Shape { changes_members: true, lock: EngineVersion::V7, ..shape };
         let members =
             MemberHabits { order_one_in: 0, set_percent: 0, wrong_clock_percent: 0, fragile: 0, wrong: None };
         let options = ClusterOptions {

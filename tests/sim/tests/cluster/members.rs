@@ -28,3 +28,8 @@ fn m6_a_new_voter_does_not_lead_without_the_slot_of_its_list() {
 fn m20_a_cluster_that_answers_slowly_takes_an_order() {
     each_seed("m20", 0..3, |seed| ends_well(ClusterWorld::ordered_while_slow(seed)));
 }
+
+#[test]
+fn v12_w2_a_core_that_has_lost_its_shards_keeps_the_outcomes_of_live_keys() {
+    each_seed("v12_w2", 0..2, |seed| ends_well(ClusterWorld::moved_after_a_shorter_ttl(seed)));
+}
