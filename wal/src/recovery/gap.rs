@@ -119,6 +119,15 @@ impl LogScan {
         Dropped(first.collect())
     }
 
+    /// Where the last torn gap before this record begins, if the record's writer has left one.
+    pub(super) fn torn_before(&self, location: RecordLocation) -> Option<RecordLocation> {
+        let at: usize = self.records.iter().rposition(|record| record.location == location)?;
+        let writer = |at: usize| self.records[at].header.incarnation;
+        let before = self.gaps.iter().filter(|gap| gap.records_before <= at);
+        let gap = before.rev().find(|gap| writer(gap.records_before) == writer(at) && self.is_torn(gap))?;
+        Some(self.identity.location(gap.start, 0))
+    }
+
     /// Whether a crash may have left a gap: whoever wrote what is behind it never says that the log was durable beyond
     /// its beginning, and all of it can be read.
     pub(super) fn is_torn(&self, gap: &Gap) -> bool {

@@ -172,6 +172,9 @@ pub struct Recovered {
     /// Slots, ascending and without a gap, at which an accept may be lost that a crash may just as well have torn: for
     /// those [`Recovered::accepted`] has what was there before. Only with peers.
     pub doubtful: Vec<DamagedSlot>,
+    /// For those of them whose accept lies behind a torn gap, where that gap begins. A start that lacked the gap would
+    /// take the accept for durable, and its torn stripes for lost (L15).
+    pub torn: Vec<(Slot, RecordLocation)>,
     /// What [`Superblock::accepted`] is to say, with the new incarnation.
     pub to_remember: Remembered,
     /// What [`Superblock::certain`] is to say.
@@ -360,6 +363,7 @@ pub fn judge(
         accepted_through: through,
         to_remember,
         to_remember_certain,
+        torn: doubtful.iter().filter_map(|slot| Some((slot.slot, torn_before(&scans, slot)?))).collect(),
         doubtful,
         kept: kept.unwrap_or_default(),
         accepted: walked.accepted,
@@ -368,6 +372,11 @@ pub fn judge(
         ballot_max: evidence.ballot_max,
         outcomes,
     })
+}
+
+fn torn_before(scans: &[LogScan], slot: &DamagedSlot) -> Option<RecordLocation> {
+    let accept: RecordLocation = slot.found.as_ref()?.location;
+    scans.iter().find(|scan| scan.identity.log == accept.log)?.torn_before(accept)
 }
 
 fn outcomes_in<'a>(scans: impl Iterator<Item = &'a LogScan>) -> OutcomeIndex {

@@ -211,6 +211,24 @@ fn l5_a_gap_before_a_whole_accept_is_doubted_with_peers_and_torn_without() {
     assert_eq!(found.doubtful[0].hash, Some(whole.accepted[3].manifest));
 }
 
+/// TornGapKept
+#[test]
+fn l15_a_start_names_the_torn_gap_before_a_doubtful_accept() {
+    let mut acceptor = accepted(3);
+    acceptor.accept();
+    acceptor.accept();
+    while acceptor.logs[&LOGS[0]].has_unwritten() {
+        acceptor.pump(1);
+    }
+    let whole = acceptor.recover();
+    assert_eq!(whole.torn, []);
+    let lost = location(&whole, 4);
+    lose(&mut acceptor.device, lost);
+    let torn = acceptor.recover().torn;
+    let [(slot, gap)] = torn[..] else { panic!("{torn:?}") };
+    assert_eq!((slot.0, gap.log, gap.segment, gap.offset), (5, lost.log, lost.segment, lost.offset));
+}
+
 /// DamagedNotAbsent, RepairAppends: a stripe's loss is named with its identity, and the stripe alone, appended again,
 /// makes its slot whole and those above.
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! | log | a segment is wanted while |
 //! |---|---|
-//! | stripes | it has a stripe or an accept of a slot above the checkpoint, or a stripe that no slot names yet (P8) |
+//! | stripes | it has a stripe, an accept or a torn gap (L15) of a slot above the checkpoint, or an unnamed stripe (P8) |
 //! | outcomes | it is read, or has outcomes of a slot above the checkpoint, or younger than the TTL there (W2) |
 //! | keys | it has keys that are live at the checkpoint, of any shard whose keys were ever written there |
 //! | parts | it has a record of the checkpoint |
@@ -37,6 +37,9 @@ impl Retention {
         let damaged = unsure.filter_map(|slot| slot.found.as_ref());
         for slot in recovered.accepted.iter().chain(damaged) {
             retention.note_records(ids, slot.slot, slot.location, &slot.stripes);
+        }
+        for (slot, gap) in recovered.torn.iter().filter(|(_, gap)| gap.log == ids.stripes) {
+            retention.note_slot(gap.segment, *slot);
         }
         for slot in &recovered.kept {
             retention.note_records(ids, slot.slot, slot.location, &slot.stripes);
