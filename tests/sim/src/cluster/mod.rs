@@ -73,6 +73,8 @@ pub struct Cluster {
     pub now_ns: u64,
     /// When a client that waits wants to act.
     client_due: Option<u64>,
+    /// Whether time passes in short leaps, so that a client with something to send is not late.
+    has_prompt_client: bool,
     /// Steps so far.
     pub steps: u64,
     step_ns_max: u64,
@@ -120,6 +122,7 @@ impl Cluster {
             replicas,
             now_ns: 0,
             client_due: None,
+            has_prompt_client: false,
             steps: 0,
             step_ns_max: options.step_ns_max,
             random,
@@ -149,6 +152,7 @@ impl Cluster {
         if all == 0 {
             // Nothing is under way: until something is due.
             let due: u64 = self.next_due()?;
+            let due: u64 = if self.has_prompt_client { due.min(self.now_ns + PROMPT_LEAP_NS) } else { due };
             // A late timer is a fault that clients must stand. But a scrubber's is minutes away.
             let is_far: bool = due > self.now_ns + LEAP_NS_MAX;
             self.now_ns = self.now_ns.max(self.client_due.filter(|_| is_far).map_or(due, |at| at.min(due)));
@@ -275,6 +279,9 @@ impl Cluster {
 
 /// The longest leap of time that passes over a client's timer.
 const LEAP_NS_MAX: u64 = 2_000_000_000;
+
+/// The longest one beside a prompt client.
+const PROMPT_LEAP_NS: u64 = 10_000_000;
 
 /// A formatted replica of this shape.
 fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {

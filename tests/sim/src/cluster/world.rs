@@ -248,7 +248,9 @@ impl ClusterWorld {
     /// The program submits one event, and waits for its end.
     pub(super) fn submit_and_wait(&mut self) -> Option<assize_client::Ticket> {
         let ticket = self.library.submit_one_more(&self.cluster)?;
+        self.cluster.has_prompt_client = true;
         self.wait("the client library is answered", |world| world.library.unanswered() == 0);
+        self.cluster.has_prompt_client = false;
         Some(ticket)
     }
 
