@@ -67,6 +67,7 @@ use assize_wire::{
 use zerocopy::IntoBytes;
 
 use crate::block::Block;
+use crate::header::Mark;
 use crate::limits::{BLOCK_BYTES, DECLARED_MAX, LOGS_MAX, PARAMETERS_BYTES_MAX, SUPERBLOCK_COPY_BYTES};
 use crate::operation::SegmentId;
 
@@ -109,7 +110,7 @@ pub struct Superblock {
     pub segment_bytes: u64,
     /// The active checkpoint: what a start begins from (L6).
     pub checkpoint: Option<CheckpointRef>,
-    /// With peers, what the last start found to have been accepted, or must suppose (L5). The next one may no longer
+    /// With peers, what the last start or checkpoint found accepted, or must suppose (L5). The next start may no longer
     /// see what that followed from: the log goes on behind what is damaged, and what proved it may be damaged in turn.
     pub accepted: Remembered,
     /// The same for what was certainly accepted: `accepted` counts as well what a crash may have left behind a gap.
@@ -332,6 +333,14 @@ impl Superblock {
     #[must_use]
     pub fn generation(&self) -> Generation {
         self.generations.of(self.replica)
+    }
+
+    /// These marks are durable. A start suspects no lost accept below a cut, so whoever moves one must say what lies
+    /// there (L16).
+    pub fn remember(&mut self, marks: &[Mark]) {
+        let checkpoint = self.checkpoint.map_or(Slot::ZERO, |at| at.slot);
+        self.accepted = self.accepted.with(marks, checkpoint);
+        self.certain = self.certain.with(marks, checkpoint);
     }
 
     /// The cut of a log, if it was ever opened.

@@ -1,4 +1,4 @@
-//! What a start found to have been accepted, remembered for the next one (L5).
+//! What a start or a checkpoint found to have been accepted, remembered for the next start (L5).
 
 use alloc::vec::Vec;
 
@@ -30,6 +30,22 @@ impl Remembered {
             remembered.0[at] = step;
         }
         remembered
+    }
+
+    /// With these marks too, and with none that says no more than another or than a checkpoint after this slot.
+    #[must_use]
+    pub(super) fn with(&self, marks: &[Mark], checkpoint: Slot) -> Remembered {
+        let mut all: Vec<Mark> = self.iter().chain(marks.iter().copied()).collect();
+        all.retain(|mark| mark.slot > checkpoint);
+        all.sort_by_key(|mark| (mark.slot, mark.ballot));
+        let mut steps: Vec<Mark> = Vec::new();
+        for mark in all.into_iter().rev() {
+            if steps.last().is_none_or(|above| mark.ballot > above.ballot) {
+                steps.push(mark);
+            }
+        }
+        steps.reverse();
+        Remembered::new(&steps)
     }
 
     /// The marks.
@@ -75,6 +91,14 @@ mod tests {
 
     fn mark(ballot: u64, slot: u64) -> Mark {
         Mark { ballot: Ballot::new(ballot, ReplicaId(0)), slot: Slot(slot) }
+    }
+
+    #[test]
+    fn l16_a_checkpoint_remembers_the_marks_above_it_that_no_other_covers() {
+        let of_start = Remembered::new(&[mark(3, 4), mark(2, 12), mark(1, 30)]);
+        let remembered = of_start.with(&[mark(2, 19), mark(4, 11)], Slot(10));
+        assert_eq!(remembered.iter().collect::<Vec<Mark>>(), [mark(4, 11), mark(2, 19), mark(1, 30)]);
+        assert_eq!(remembered.with(&[mark(5, 30)], Slot(30)), Remembered::default());
     }
 
     #[test]

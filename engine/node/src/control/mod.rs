@@ -45,6 +45,7 @@ mod versions;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use assize_consensus::{CheckpointAfter, Docket, Heir, Role};
 use assize_shards::Finding;
@@ -102,6 +103,8 @@ pub(crate) struct Control {
     peers_set_back: BTreeMap<ReplicaId, bool>,
     /// Accepted through here, durably: what every record says from now on (L5). Never moves back.
     mark: Mark,
+    /// Earlier marks of higher slots, which the next checkpoint remembers with this one (L16).
+    marks_outranked: Vec<Mark>,
     /// Stripes that may go once the cores were told of all that was chosen when the Docket said so: what they were not
     /// told of yet looks to them as if nothing named it.
     releases: VecDeque<(Slot, Ballot)>,
@@ -168,6 +171,7 @@ impl Control {
             meetings: start.meetings,
             peers_set_back: BTreeMap::new(),
             mark,
+            marks_outranked: Vec::new(),
             releases: VecDeque::new(),
             told: Told::through(tip),
             clock_alarms: ClockAlarms::default(),
@@ -382,6 +386,9 @@ impl Control {
     /// An accept record is durable, with everything before it. Returns how far this replica has accepted.
     pub(crate) fn handle_accept_durable(&mut self, slot: Slot, ballot: Ballot) -> Mark {
         self.docket.handle_accept_durable(slot, ballot);
+        if ballot > self.mark.ballot && slot < self.mark.slot {
+            self.marks_outranked.push(self.mark);
+        }
         self.mark = self.mark.max(Mark { ballot, slot });
         self.mark
     }
@@ -408,7 +415,14 @@ impl Control {
 
     /// At once after the coordinator has heard a report: a quarantine that comes later must be written later.
     fn write_checkpoint(&mut self) {
-        while let Some(change) = self.coordinator.poll_change() {
+        while let Some(mut change) = self.coordinator.poll_change() {
+            let has_had_peers: bool = self.docket.list().is_some() || !self.docket.members().is_alone();
+            if let Change::Checkpoint { marks, .. } = &mut change
+                && has_had_peers
+            {
+                marks.append(&mut self.marks_outranked);
+                marks.push(self.mark);
+            }
             self.superblock.write(change);
         }
     }

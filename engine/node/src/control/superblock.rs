@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_wal::superblock::{CheckpointRef, FoundSuperblock};
-use assize_wal::{Completion, DeviceError, LogCut, Operation, Quarantine, Superblock, SuperblockStore};
+use assize_wal::{Completion, DeviceError, LogCut, Mark, Operation, Quarantine, Superblock, SuperblockStore};
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::Generations;
 use assize_wire::{Ballot, EngineVersion};
@@ -40,6 +40,8 @@ pub(crate) enum Change {
         engine: EngineVersion,
         /// It came from a peer that had promised this ballot.
         taken_over: Option<Ballot>,
+        /// How far this replica has accepted below the cuts. Empty if it never had peers (L16).
+        marks: Vec<Mark>,
     },
 }
 
@@ -68,7 +70,7 @@ impl Change {
             }
             Change::Guards(guards) => superblock.guards = *guards,
             Change::Quarantine(quarantine) => superblock.quarantine = Some(*quarantine),
-            Change::Checkpoint { at, cuts, engine, taken_over } => {
+            Change::Checkpoint { at, cuts, engine, taken_over, marks } => {
                 raise_lock(&mut superblock.parameters, *engine);
                 let mut at: CheckpointRef = *at;
                 if let Some(ballot) = *taken_over {
@@ -79,6 +81,7 @@ impl Change {
                     at.ballot = superblock.promised;
                 }
                 superblock.checkpoint = Some(at);
+                superblock.remember(marks);
                 superblock.cuts.retain(|known| cuts.iter().all(|cut| cut.log != known.log));
                 superblock.cuts.extend(cuts.iter());
                 superblock.cuts.sort_by_key(|cut| cut.log);

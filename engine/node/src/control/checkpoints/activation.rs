@@ -2,6 +2,7 @@
 
 use alloc::format;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use assize_wal::Quarantine;
 use assize_wal::superblock::CheckpointRef;
@@ -71,7 +72,13 @@ impl Coordinator {
         let at = CheckpointRef { slot, time, ballot, manifest, digest };
         let engine = heads.first().map_or(EngineVersion::FIRST, |head| head.logic.engine());
         let active = ActiveCheckpoint { slot, heads: Arc::new(heads), cuts: Arc::new(cuts), log_from };
-        self.changes.push_back(Change::Checkpoint { at, cuts: Arc::clone(&active.cuts), engine, taken_over });
+        self.changes.push_back(Change::Checkpoint {
+            at,
+            cuts: Arc::clone(&active.cuts),
+            engine,
+            taken_over,
+            marks: Vec::new(),
+        });
         self.stage = Stage::Activating { at, active, taken_over: taken_over.is_some() };
     }
 
