@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use assize_node::{CoreMessage, SwitchEnd, ToControl};
+use assize_node::{Core, CoreMessage, SwitchEnd, ToControl};
 use assize_wire::version::ENGINE;
-use assize_wire::{EngineVersion, LogicVersion, Slot, Speaks};
+use assize_wire::{EngineVersion, LogicVersion, ReplicaId, Slot, Speaks};
 
 use crate::checkers::hold;
 use crate::modules::model::is_of_modules;
@@ -41,6 +41,15 @@ impl Replica {
     /// Whether the version may have been ordered, for all that an operator knows.
     pub(crate) fn may_have_ordered(&self) -> bool {
         self.orders.taken || !self.orders.open.is_empty()
+    }
+
+    /// Whether it has an older program again, and has not connected to that peer. After a power cut the peer still has
+    /// the newer program's connection, and would take an order on its word. No real host comes back so soon (V6).
+    pub(crate) fn has_gone_back_unseen_by(&self, peer: ReplicaId) -> bool {
+        let mut gauges = self.cores.iter().filter_map(Core::control_gauges);
+        self.seen.went_back > 0
+            && self.shape.speaks.highest < EngineVersion::TRIAL
+            && !gauges.any(|gauges| gauges.connected.has(peer))
     }
 
     pub(crate) fn told_switch(&mut self, ask: u64, end: &SwitchEnd) {

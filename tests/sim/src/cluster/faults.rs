@@ -348,7 +348,9 @@ impl ClusterWorld {
         }
         let any = self.any();
         let at = self.cluster.leader().filter(|_| self.faults.random.below(4) > 0).unwrap_or(any);
-        if self.cluster.replicas[at].is_up() {
+        let id = self.cluster.replicas[at].shape.replica;
+        let is_misknown = |other: &Replica| other.shape.replica != id && other.has_gone_back_unseen_by(id);
+        if self.cluster.replicas[at].is_up() && !self.cluster.replicas.iter().any(is_misknown) {
             self.cluster.replicas[at].order_trial();
         }
     }
