@@ -2,7 +2,7 @@
 //!
 //! | log | a segment is wanted while |
 //! |---|---|
-//! | stripes | it has a stripe, an accept or a torn gap (L15) of a slot above the checkpoint, or an unnamed stripe (P8) |
+//! | stripes | it has a record or a torn gap (L15) of a slot above the checkpoint, or an unnamed stripe (P8) |
 //! | outcomes | it is read, or has outcomes of a slot above the checkpoint, or younger than the TTL there (W2) |
 //! | keys | it has keys that are live at the checkpoint, of any shard whose keys were ever written there |
 //! | parts | it has a record of the checkpoint |

@@ -31,7 +31,7 @@ pub(super) struct Author {
     pub(super) interrupted: u64,
     /// Those for which the log had no room.
     unstored: u64,
-    /// A new cluster begins with version 6 if a replica that has rejoined leads it first, since its disk names no other.
+    /// A new cluster begins with version 6 if a rejoined replica leads it first, since that disk names no other.
     began_older: bool,
 }
 
