@@ -337,10 +337,10 @@ impl ClusterWorld {
 
     fn await_both_rebuilt(&mut self) {
         self.run_until_acting("both are whole again", 400_000, |world| {
-            world.cluster.replicas[..2]
-                .iter()
-                .all(|replica| replica.seen.taken_over > 0 && replica.is_serving())
+            world.cluster.replicas[..2].iter().all(|replica| replica.seen.taken_over > 0)
         });
+        // One that is slower than the load serves only when that ends (R2).
+        self.wait("both serve", |world| world.cluster.replicas[..2].iter().all(Replica::is_serving));
         self.finish();
         self.restart_all();
     }
