@@ -165,15 +165,8 @@ pub(super) fn to_remember(walked: &Walked, evidence: &Evidence<'_>) -> Remembere
     let damaged = walked.damaged.iter().map(|slot| slot.slot);
     let accepted = walked.accepted.iter().rev().take_while(|slot| !slot.chosen).map(|slot| slot.slot);
     let last = walked.accepted.last().map(|slot| slot.slot);
-    let mut steps: Vec<Mark> = Vec::new();
-    for slot in damaged.rev().chain(accepted).chain(last) {
-        let ballot = evidence.least_ballot(slot);
-        if steps.last().is_none_or(|above| ballot > above.ballot) {
-            steps.push(Mark { ballot, slot });
-        }
-    }
-    steps.reverse();
-    Remembered::new(&steps)
+    let slots = damaged.rev().chain(accepted).chain(last);
+    Remembered::of_descending(slots.map(|slot| Mark { ballot: evidence.least_ballot(slot), slot }))
 }
 
 fn accept_found(scans: &[LogScan], slot: Slot, evidence: &Evidence<'_>) -> AcceptFound {

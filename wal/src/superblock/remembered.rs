@@ -32,20 +32,25 @@ impl Remembered {
         remembered
     }
 
-    /// With these marks too, and with none that says no more than another or than a checkpoint after this slot.
-    #[must_use]
-    pub(super) fn with(&self, marks: &[Mark], checkpoint: Slot) -> Remembered {
-        let mut all: Vec<Mark> = self.iter().chain(marks.iter().copied()).collect();
-        all.retain(|mark| mark.slot > checkpoint);
-        all.sort_by_key(|mark| (mark.slot, mark.ballot));
+    /// Of marks that descend by slot. It leaves a mark out if one of a higher slot has at least its ballot.
+    pub(crate) fn of_descending(marks: impl Iterator<Item = Mark>) -> Remembered {
         let mut steps: Vec<Mark> = Vec::new();
-        for mark in all.into_iter().rev() {
+        for mark in marks {
             if steps.last().is_none_or(|above| mark.ballot > above.ballot) {
                 steps.push(mark);
             }
         }
         steps.reverse();
         Remembered::new(&steps)
+    }
+
+    /// Adds these marks, and drops all that the checkpoint after this slot covers.
+    #[must_use]
+    pub(super) fn with(&self, marks: &[Mark], checkpoint: Slot) -> Remembered {
+        let mut all: Vec<Mark> = self.iter().chain(marks.iter().copied()).collect();
+        all.retain(|mark| mark.slot > checkpoint);
+        all.sort_by_key(|mark| (mark.slot, mark.ballot));
+        Remembered::of_descending(all.into_iter().rev())
     }
 
     /// The marks.

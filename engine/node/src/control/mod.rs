@@ -11,6 +11,7 @@
 //! | `throttle.rs` | when clients are slowed down for a peer |
 //! | `versions.rs` | which versions of the domains' logic are in force |
 //! | `loading.rs`, `publishing.rs` | a slot waits for its module, and a leader orders one |
+//! | `marks.rs` | how far this replica has accepted |
 //! | `replay.rs` | slots that recovery found |
 //! | `catching_up.rs` | when a follower begins to serve |
 //! | `readiness.rs` | whether the replica can still serve |
@@ -30,6 +31,7 @@ mod clocks;
 mod effects;
 mod leadership;
 mod loading;
+mod marks;
 mod meetings;
 mod membership;
 mod publishing;
@@ -45,7 +47,6 @@ mod versions;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 
 use assize_consensus::{CheckpointAfter, Docket, Heir, Role};
 use assize_shards::Finding;
@@ -65,6 +66,7 @@ pub(crate) use effects::DiskWork;
 pub(crate) use leadership::{Election, HandingToStop, Leadership, Lease, LogState};
 pub use leadership::{ElectionTimes, LeaseUse};
 pub(crate) use loading::Loading;
+use marks::Marks;
 pub(crate) use meetings::Meetings;
 pub use membership::survives;
 use membership::{Membership, NextSlot, View};
@@ -101,10 +103,7 @@ pub(crate) struct Control {
     meetings: Meetings,
     /// Peers that said that their disks were set back, and whether they may have voted since.
     peers_set_back: BTreeMap<ReplicaId, bool>,
-    /// Accepted through here, durably: what every record says from now on (L5). Never moves back.
-    mark: Mark,
-    /// Earlier marks of higher slots, which the next checkpoint remembers with this one (L16).
-    marks_outranked: Vec<Mark>,
+    marks: Marks,
     /// Stripes that may go once the cores were told of all that was chosen when the Docket said so: what they were not
     /// told of yet looks to them as if nothing named it.
     releases: VecDeque<(Slot, Ballot)>,
@@ -170,8 +169,7 @@ impl Control {
             replay,
             meetings: start.meetings,
             peers_set_back: BTreeMap::new(),
-            mark,
-            marks_outranked: Vec::new(),
+            marks: Marks::new(mark),
             releases: VecDeque::new(),
             told: Told::through(tip),
             clock_alarms: ClockAlarms::default(),
@@ -386,11 +384,8 @@ impl Control {
     /// An accept record is durable, with everything before it. Returns how far this replica has accepted.
     pub(crate) fn handle_accept_durable(&mut self, slot: Slot, ballot: Ballot) -> Mark {
         self.docket.handle_accept_durable(slot, ballot);
-        if ballot > self.mark.ballot && slot < self.mark.slot {
-            self.marks_outranked.push(self.mark);
-        }
-        self.mark = self.mark.max(Mark { ballot, slot });
-        self.mark
+        self.marks.handle_durable(Mark { ballot, slot });
+        self.marks.newest
     }
 
     /// What follows from the time and from what became durable: elections, and the next slot. True if there may be more
@@ -420,8 +415,7 @@ impl Control {
             if let Change::Checkpoint { marks, .. } = &mut change
                 && has_had_peers
             {
-                marks.append(&mut self.marks_outranked);
-                marks.push(self.mark);
+                *marks = self.marks.take_for_checkpoint();
             }
             self.superblock.write(change);
         }

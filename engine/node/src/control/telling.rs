@@ -116,7 +116,7 @@ impl Control {
                 self.coordinator.handle_formed(next, log_bytes(&ordered.manifest), flagged);
             }
             let Brought { stripes, digests } = self.replay.take(next, ordered.hash);
-            let (hash, mark) = (ordered.hash, self.mark);
+            let (hash, mark) = (ordered.hash, self.marks.newest);
             let checkpoint = self.coordinator.handle_chosen(next, flagged, time, hash, mark.ballot);
             for core in at.layout.cores() {
                 let of_core = |shard: &ShardId| at.layout.owner(*shard) == core;

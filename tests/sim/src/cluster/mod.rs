@@ -280,7 +280,7 @@ impl Cluster {
 /// The longest leap of time that passes over a client's timer.
 const LEAP_NS_MAX: u64 = 2_000_000_000;
 
-/// The longest one beside a prompt client.
+/// The longest leap while a client must not be late.
 const PROMPT_LEAP_NS: u64 = 10_000_000;
 
 /// A formatted replica of this shape.
