@@ -1,5 +1,5 @@
 apiVersion: v2
 name: assize
 description: An event engine for state that must never be wrong
-version: 0.4.0
-appVersion: 0.4.0
+version: 0.5.0
+appVersion: 0.5.0

@@ -5,7 +5,7 @@
 
   <groupId>assize</groupId>
   <artifactId>assize-client</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <name>Assize client</name>
   <description>Submits events to an Assize cluster, reads its entities and follows its outcomes.</description>
   <licenses>
