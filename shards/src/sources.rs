@@ -8,7 +8,9 @@ use assize_domain::SourceReason;
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SavedEntity;
 use assize_wire::outcome::Status;
-use assize_wire::source::{Command, Progress, SOURCES_MAX, SourceId, words};
+use assize_wire::source::{
+    Command, NAME_BYTES_BESIDE_PLACE, Progress, SOURCES_MAX, SourceId, SourceState, SweptPlace,
+};
 use assize_wire::version::ENGINE;
 use assize_wire::{EntityId, EventKey};
 
@@ -24,6 +26,8 @@ pub(crate) struct Source {
     /// The hash of the last event's body (K7).
     last_body: u64,
     name: Vec<u8>,
+    /// Where its sweep stands (A21).
+    pub(crate) place: Option<SweptPlace>,
 }
 
 /// How an event ends that no domain evaluates: its status and its reason.
@@ -118,11 +122,10 @@ impl Sources {
         self.0.len()
     }
 
-    /// Each source as an entity of domain 0: sender, taken, last, origin, the last body's hash, and the name.
+    /// Each source as an entity of domain 0.
     pub(crate) fn states(&self) -> impl Iterator<Item = (EntityId, Vec<u8>)> {
-        self.0.iter().map(|(id, Source { progress, origin, last_body, name })| {
-            let state = [&progress.encode()[..], &origin.to_le_bytes(), &last_body.to_le_bytes(), name];
-            (EntityId(id.0.into()), state.concat())
+        self.0.iter().map(|(id, &Source { progress, origin, last_body, ref name, place })| {
+            (EntityId(id.0.into()), SourceState { progress, origin, last_body, name, place }.encode())
         })
     }
 
@@ -138,15 +141,28 @@ impl Sources {
 
     /// Takes one of [`Sources::saved`] back. False if it is none, or is there already.
     pub(crate) fn restore(&mut self, id: EntityId, state: &[u8]) -> bool {
-        let Some(([sender, taken, last, origin, last_body], name)) = words(state) else { return false };
-        let taken = if canary::armed(Canary::TakenNotRestored) { 0 } else { taken };
-        let source =
-            Source { progress: Progress { sender, taken, last }, origin, last_body, name: name.into() };
+        let Some(SourceState { mut progress, origin, last_body, name, place }) = SourceState::parse(state)
+        else {
+            return false;
+        };
+        if canary::armed(Canary::TakenNotRestored) {
+            progress.taken = 0;
+        }
+        let source = Source { progress, origin, last_body, name: name.into(), place };
         self.0.insert(SourceId(id.0 as u64), source).is_none()
     }
 }
 
 impl Source {
+    /// A checkpoint must have room for the place behind the name.
+    pub(crate) fn check_keeps_place(&self) -> Result<(), Ending> {
+        if self.name.len() <= NAME_BYTES_BESIDE_PLACE {
+            Ok(())
+        } else {
+            Err(invalid(SourceReason::OtherName))
+        }
+    }
+
     /// The event that it expected has ended for good, or will. One with a key of its own has no `body` here.
     pub(crate) fn take(&mut self, number: u64, body: Option<u64>) {
         self.progress.taken = number;

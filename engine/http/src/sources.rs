@@ -2,7 +2,7 @@
 
 use assize_api::{Source, Sources};
 use assize_wire::ShardId;
-use assize_wire::source::words;
+use assize_wire::source::SourceState;
 use assize_wire::version::ENGINE;
 use axum::Json;
 use serde_json::Value;
@@ -21,10 +21,10 @@ pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Value>, Proble
     for shard in 0..readings.shards.len() as u16 {
         let (found, ..) = listing::step(&faces, ShardId(shard), ENGINE, 0).await?;
         sources.extend(found.iter().filter_map(|(_, state)| {
-            let ([_, taken, _, origin, _], name) = words(state.as_ref()?)?;
+            let SourceState { progress, origin, name, .. } = SourceState::parse(state.as_ref()?)?;
             Some(Source {
                 name: String::from_utf8_lossy(name).into_owned(),
-                taken,
+                taken: progress.taken,
                 origin: format!("{origin:016x}"),
             })
         }));

@@ -3,7 +3,6 @@
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::cell::LazyCell;
 use core::net::IpAddr;
 
 use assize_domain::{DomainRegistry, EntityId};
@@ -172,14 +171,13 @@ impl Caller {
         if self.has(Right::SubmitAll) && self.has(Right::Sources) && self.has(Right::Operate) {
             return Ok(());
         }
-        let first_of_sweeps = LazyCell::new(|| SourceId::of(SWEEP_SOURCES));
         while let Ok((event, rest)) = Event::parse(events) {
             let domain: DomainId = carried(&event).unwrap_or(event).domain();
             let submits = self.check_submit(domain, domains);
             if event.number().is_some() {
                 self.check(Right::Sources)?;
                 // Whoever moves a sweep's source to its end leaves an index half filled (A24).
-                if SourceId::in_key(event.key()).0.0.wrapping_sub(first_of_sweeps.0) <= u32::MAX.into() {
+                if SourceId::in_key(event.key()).0.is_of_sweep() {
                     self.check(Right::Operate)?;
                 }
                 // Opening or moving a source belongs to no domain.
@@ -227,9 +225,6 @@ pub fn is_inspection(domains: &DomainRegistry, domain: DomainId, version: u16, p
         ids.flat_map(|id| domains.notations(domain).filter_map(move |of| of.inspection(id)));
     inspections.any(|inspection| inspection.version == version && inspection.bytes == payload)
 }
-
-/// The sources of sweeps have this name, a slash and a number.
-pub const SWEEP_SOURCES: &str = "assize-sweep";
 
 /// An inspection names its entity within so many bytes.
 const INSPECTED_WITHIN: usize = 33;

@@ -66,6 +66,7 @@ mod standing;
 mod start;
 mod steady_clock;
 mod storage;
+pub mod sweep;
 mod timers;
 mod wanted;
 

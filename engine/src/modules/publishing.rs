@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use assize_api::PublishAnswer;
-use assize_domain::DomainRegistry;
 use assize_domain::modules::{Reply, Request};
+use assize_domain::{Domain, DomainRegistry};
 use assize_gate::LiveDomains;
 use assize_http::{NotPublished, PublishOrder, PublishWish};
 use assize_metrics::Board;
 use assize_module::{
-    Candidate, EventLimits, Leader, Refusal, Replica, Runtime, Stage, Sweeping, Wish, at_once, publish,
+    Candidate, EventLimits, Fit, Leader, Refusal, Replica, Runtime, Stage, Sweeping, Wish, at_once, publish,
 };
 use assize_wire::LogicVersion;
 use crossbeam_channel::Receiver;
@@ -96,6 +96,10 @@ impl Leader for OnePublish<'_> {
 
     fn sweeping(&mut self, logic: LogicVersion) -> Sweeping {
         self.publishing.sweeps.start(logic).unwrap_or(Sweeping::UnderWay)
+    }
+
+    async fn fit(&mut self, filling: &dyn Domain) -> Fit {
+        self.publishing.sweeps.fit(filling)
     }
 
     fn let_load(&mut self) {

@@ -6,29 +6,20 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use assize_client::{AnswerOwned, Sender, Session, SessionEvent, SiteId, Sites, SourceError, Stream};
-use assize_domain::{Payload, SourceReason};
+use assize_client::{AnswerOwned, Session, SessionEvent, SiteId, Sites, Stream};
+use assize_node::sweep::{Answer, Cluster, Halt};
+use assize_shards::Scanned;
 use assize_wire::message::{Consistency, EntityRef};
-use assize_wire::routing::Routing;
-use assize_wire::{DomainId, EntityId};
+use assize_wire::{DomainId, EngineVersion, EntityId, ShardId};
 
-use super::bookmark::{Bookmark, Place, SourceNames};
-use super::job::Found;
-use super::{Halt, Host};
+use super::Host;
 
 /// It connects at its first use. After an error, [`Link::close`] must come next.
 pub(super) struct Link<'a> {
     host: &'a Host,
-    names: SourceNames,
     connection: Option<Connection<'a>>,
-    senders: Option<Senders>,
     /// Events and commands on all connections so far.
     sent: u64,
-}
-
-struct Senders {
-    events: Sender,
-    place: Sender,
 }
 
 struct Connection<'a> {
@@ -40,133 +31,57 @@ struct Connection<'a> {
 /// What came for one request, in the order of that.
 #[derive(Default)]
 struct Reply {
-    answers: Vec<(u32, AnswerOwned)>,
+    answers: Vec<(u32, Answer)>,
     states: Vec<(u32, Option<Vec<u8>>)>,
     is_refused: bool,
 }
 
+impl Cluster for Link<'_> {
+    fn engine(&self) -> EngineVersion {
+        EngineVersion(self.host.board.read().control.engine as u16)
+    }
+
+    async fn scan(&mut self, shard: ShardId, domain: DomainId, from: u32) -> Result<Scanned, Halt> {
+        self.host.step(shard, domain, from)
+    }
+
+    async fn read(&mut self, domain: DomainId, entities: &[EntityId]) -> Result<Vec<Option<Vec<u8>>>, Halt> {
+        let mut states = Vec::new();
+        for ids in entities.chunks(READ_TOGETHER) {
+            let refs: Vec<EntityRef> = ids.iter().map(|id| EntityRef::new(domain, *id)).collect();
+            let reply =
+                self.connection()?.ask(|session| session.read(0, Consistency::Linearizable, &refs))?;
+            states.extend(reply.states.into_iter().map(|(_, state)| state));
+        }
+        Ok(states)
+    }
+
+    async fn submit(&mut self, events: &[Vec<u8>]) -> Result<Vec<Answer>, Halt> {
+        let mut answers = Vec::new();
+        while answers.len() < events.len() {
+            let connection = self.connection()?;
+            let request = fitting(&events[answers.len()..], connection.session.credit());
+            let count = request.len() as u32;
+            let reply =
+                connection.ask(|session| session.submit(0, count, request.iter().map(Vec::as_slice)))?;
+            self.sent += u64::from(count);
+            answers.extend(reply.answers.into_iter().map(|(_, answer)| answer));
+        }
+        Ok(answers)
+    }
+}
+
 impl<'a> Link<'a> {
-    pub(super) fn new(host: &'a Host, names: SourceNames) -> Link<'a> {
-        Link { host, names, connection: None, senders: None, sent: 0 }
+    pub(super) fn new(host: &'a Host) -> Link<'a> {
+        Link { host, connection: None, sent: 0 }
     }
 
     pub(super) fn close(&mut self) {
         self.connection = None;
-        self.senders = None;
     }
 
     pub(super) fn sent(&self) -> u64 {
         self.sent
-    }
-
-    /// Those of these entities that exist, each with its state.
-    pub(super) fn read(
-        &mut self,
-        domain: DomainId,
-        ids: impl Iterator<Item = EntityId>,
-    ) -> Result<Vec<Found>, Halt> {
-        let ids: Vec<EntityId> = ids.collect();
-        let mut found = Vec::new();
-        for ids in ids.chunks(READ_TOGETHER) {
-            let refs: Vec<EntityRef> = ids.iter().map(|id| EntityRef::new(domain, *id)).collect();
-            let reply =
-                self.connection()?.ask(|session| session.read(0, Consistency::Linearizable, &refs))?;
-            let states = ids.iter().zip(reply.states).map(|(id, (_, state))| (*id, state));
-            found.extend(states.filter(|(_, state)| state.is_some()));
-        }
-        Ok(found)
-    }
-
-    /// Takes the sources over from an earlier leader, and says where they stand.
-    pub(super) fn open(&mut self) -> Result<Bookmark, Halt> {
-        self.with_senders(|_, _| Ok(()))?;
-        Ok(self.bookmark())
-    }
-
-    /// Notes in the log that all entities before this place are swept.
-    pub(super) fn store(&mut self, place: Place) -> Result<Bookmark, Halt> {
-        self.with_senders(|link, senders| {
-            senders.place.skip_through(place.0);
-            link.flush(&mut senders.place).map(drop)
-        })?;
-        Ok(self.bookmark())
-    }
-
-    /// Submits events, and returns their answers. Those end with the first event that is invalid.
-    pub(super) fn submit<'e>(
-        &mut self,
-        domain: DomainId,
-        events: impl Iterator<Item = &'e Payload>,
-    ) -> Result<Vec<AnswerOwned>, Halt> {
-        self.with_senders(|link, Senders { events: sender, .. }| {
-            for Payload { version, bytes } in events {
-                sender.push(sender.numbered() + 1, domain, *version, bytes).map_err(failed)?;
-            }
-            link.flush(sender)
-        })
-    }
-
-    fn bookmark(&self) -> Bookmark {
-        self.senders.as_ref().map_or_else(Bookmark::default, |senders| Bookmark {
-            place: Place(senders.place.numbered()),
-            events: senders.events.numbered(),
-            is_stored: true,
-        })
-    }
-
-    /// The senders stay only if `work` succeeds, because nobody knows what the log has taken otherwise.
-    fn with_senders<T>(
-        &mut self,
-        work: impl FnOnce(&mut Self, &mut Senders) -> Result<T, Halt>,
-    ) -> Result<T, Halt> {
-        let mut senders = match self.senders.take() {
-            Some(senders) => senders,
-            None => {
-                let SourceNames { events, place } = self.names.clone();
-                Senders { events: self.open_source(&events)?, place: self.open_source(&place)? }
-            }
-        };
-        let result = work(self, &mut senders)?;
-        self.senders = Some(senders);
-        Ok(result)
-    }
-
-    fn open_source(&mut self, name: &str) -> Result<Sender, Halt> {
-        let routing = Routing { seed: self.host.agreed.routing_seed, shards: self.host.agreed.shard_count };
-        let mut sender = Sender::new(name, 0, routing, getrandom::u64().map_err(failed)?).map_err(failed)?;
-        self.flush(&mut sender)?;
-        sender.opened().map(|_| sender).ok_or_else(|| failed("the log does not open its source"))
-    }
-
-    /// Sends what is queued until the log has decided all of it, or has called one event invalid.
-    fn flush(&mut self, sender: &mut Sender) -> Result<Vec<AnswerOwned>, Halt> {
-        let mut decided = Vec::new();
-        let mut moved_at = Instant::now();
-        while sender.undecided().len() > 0 {
-            let connection = self.connection()?;
-            let count = fitting(sender, connection.session.credit());
-            let reply =
-                connection.ask(|session| session.submit(0, count as u32, sender.undecided().take(count)))?;
-            self.sent += count as u64;
-            let answers: Vec<AnswerOwned> = reply.answers.into_iter().map(|(_, answer)| answer).collect();
-            let before = decided.len();
-            match sender.handle_answers(answers.clone(), &mut decided) {
-                Ok(()) if answers[0].status.is_final() && answers[0].reason != SourceReason::Gap.number() => {
-                    moved_at = Instant::now();
-                }
-                Ok(()) => {
-                    self.host.pause_or_give_up(moved_at, &format!("its events are {}", answers[0].status))?
-                }
-                Err(SourceError::Refused { number: 1.., reason, .. })
-                    if SourceReason::from_number(reason).is_none() =>
-                {
-                    decided.push(answers[decided.len() - before].clone());
-                    sender.take_back();
-                }
-                Err(error) => return Err(failed(error)),
-            }
-        }
-        Ok(decided)
     }
 
     fn connection(&mut self) -> Result<&mut Connection<'a>, Halt> {
@@ -245,7 +160,10 @@ impl<'a> Connection<'a> {
                 SessionEvent::Answers { answers, .. } => {
                     for answer in answers {
                         let answer = answer.map_err(failed)?;
-                        reply.answers.push((answer.index, AnswerOwned::from_wire(&answer)));
+                        let AnswerOwned { status, reason, response, .. } = AnswerOwned::from_wire(&answer);
+                        reply
+                            .answers
+                            .push((answer.index, Answer { status, reason, response: response.to_vec() }));
                     }
                 }
                 SessionEvent::States { states, .. } => {
@@ -271,14 +189,14 @@ impl Host {
     }
 }
 
-/// How many of the queued events go into the next request.
-fn fitting(sender: &Sender, credit: u32) -> usize {
+/// The first of these events, as far as they go into one request.
+fn fitting(events: &[Vec<u8>], credit: u32) -> &[Vec<u8>] {
     let mut bytes = 0;
-    let fits = |event: &&[u8]| {
+    let fits = |event: &&Vec<u8>| {
         bytes += event.len();
         bytes <= REQUEST_BYTES
     };
-    sender.undecided().take(credit.min(REQUEST_EVENTS) as usize).take_while(fits).count()
+    &events[..events.iter().take(credit.min(REQUEST_EVENTS) as usize).take_while(fits).count()]
 }
 
 fn failed(why: impl Display) -> Halt {

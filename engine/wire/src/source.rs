@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use crate::event::Event;
 use crate::limits::ENTITY_STATE_BYTES_MAX;
+use crate::routing::Routing;
 use crate::version::ENGINE;
 use crate::{EventKey, Hash, ShardId};
 
@@ -33,6 +34,22 @@ impl SourceId {
     #[must_use]
     pub fn key(self, sender: u64) -> EventKey {
         EventKey(u128::from(self.0) << 64 | u128::from(sender))
+    }
+
+    /// Whether it has one of the names that sweeps use.
+    #[must_use]
+    pub fn is_of_sweep(self) -> bool {
+        self.0.wrapping_sub(FIRST_OF_SWEEPS.0) <= u32::MAX.into()
+    }
+
+    /// The key of the first sender from `random` on whose key belongs to the source's shard (K5).
+    #[must_use]
+    pub fn key_from(self, random: u64, routing: Routing) -> EventKey {
+        let mut sender = random;
+        while sender == 0 || routing.shard_of_key(self.key(sender)) != self.shard(routing.shards) {
+            sender = sender.wrapping_add(1);
+        }
+        self.key(sender)
     }
 
     /// The shard that keeps the source.
@@ -110,12 +127,65 @@ impl<'a> Command<'a> {
 #[inline]
 #[must_use]
 pub fn carried<'a>(carrier: &Event<'a>) -> Option<Event<'a>> {
-    let number: u64 =
-        carrier.number().filter(|_| (carrier.domain(), carrier.version()) == (ENGINE, CARRIER_VERSION))?;
+    let number: u64 = carrier.number().filter(|_| carrier.domain() == ENGINE)?;
     let (event, rest) = Event::parse(carrier.payload()).ok()?;
     let is_same: bool =
         (event.key(), event.number(), event.is_head()) == (carrier.key(), Some(number), false);
-    (rest.is_empty() && event.domain() != ENGINE && (event.is_plain() || is_same)).then_some(event)
+    let is_whole: bool = match carrier.version() {
+        CARRIER_VERSION => rest.is_empty() && (event.is_plain() || is_same),
+        SWEEP_CARRIER_VERSION => rest.len() == size_of::<SweptPlace>() && is_same,
+        _ => false,
+    };
+    (is_whole && event.domain() != ENGINE).then_some(event)
+}
+
+/// Where a sweep stands once an event is applied. Only the sweeper reads these bytes.
+pub type SweptPlace = [u8; 24];
+
+/// The place behind the event in a sweep's carrier. Its source keeps that if the event is applied (A21).
+#[must_use]
+pub fn swept_place(carrier: &Event<'_>) -> Option<SweptPlace> {
+    carried(carrier).filter(|_| carrier.version() == SWEEP_CARRIER_VERSION)?;
+    carrier.payload().last_chunk().copied()
+}
+
+/// A source, as scans and checkpoints have it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SourceState<'a> {
+    /// Where it stands.
+    pub progress: Progress,
+    /// What its numbers count.
+    pub origin: u64,
+    /// The hash of the last event's body (K7).
+    pub last_body: u64,
+    /// Its name, in UTF-8.
+    pub name: &'a [u8],
+    /// That of the last applied event, if the source is a sweep's.
+    pub place: Option<SweptPlace>,
+}
+
+impl<'a> SourceState<'a> {
+    /// Five numbers, the name, and perhaps a byte that no name has and the place.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        let numbers = [self.origin, self.last_body].map(u64::to_le_bytes);
+        let mut bytes = [&self.progress.encode()[..], numbers.as_flattened(), self.name].concat();
+        if let Some(place) = self.place {
+            bytes.push(BEFORE_PLACE);
+            bytes.extend(place);
+        }
+        bytes
+    }
+
+    /// Reads those bytes.
+    #[must_use]
+    pub fn parse(bytes: &'a [u8]) -> Option<SourceState<'a>> {
+        let ([sender, taken, last, origin, last_body], rest) = words(bytes)?;
+        let mut parts = rest.splitn(2, |byte| *byte == BEFORE_PLACE);
+        let name = parts.next()?;
+        let place = parts.next().map(SweptPlace::try_from).transpose().ok()?;
+        Some(SourceState { progress: Progress { sender, taken, last }, origin, last_body, name, place })
+    }
 }
 
 /// Where a source stands.
@@ -156,8 +226,44 @@ pub const COMMAND_VERSION: u16 = 1;
 /// That of carriers.
 pub const CARRIER_VERSION: u16 = 2;
 
+/// That of the carriers of sweeps, from version 10 of the engine.
+pub const SWEEP_CARRIER_VERSION: u16 = 3;
+
+/// The sources of sweeps have this name, a slash and a number.
+pub const SWEEP_SOURCES: &str = "assize-sweep";
+
+/// The id of that name.
+const FIRST_OF_SWEEPS: SourceId = SourceId(0xe488_a28d_d253_91db);
+
+/// No text in UTF-8 has this byte.
+const BEFORE_PLACE: u8 = 0xff;
+
 /// A checkpoint stores a source like an entity: five numbers and the name.
 pub const NAME_BYTES_MAX: usize = ENTITY_STATE_BYTES_MAX - 40;
 
+/// The most that a name may have beside a [`SweptPlace`].
+pub const NAME_BYTES_BESIDE_PLACE: usize = NAME_BYTES_MAX - 1 - size_of::<SweptPlace>();
+
 /// Sources that one shard keeps.
 pub const SOURCES_MAX: usize = 1024;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a24_the_sources_of_sweeps_are_known_by_their_ids() {
+        let names = ["assize-sweep/0", "assize-sweep/4294967295", "assize-sweep/4294967296", "till/0"];
+        assert_eq!(names.map(|name| SourceId::of(name).is_of_sweep()), [true, true, false, false]);
+    }
+
+    #[test]
+    fn a21_a_state_without_a_place_has_the_released_bytes() {
+        let progress = Progress { sender: 1, taken: 2, last: 3 };
+        let plain = SourceState { progress, origin: 4, last_body: 5, name: b"till", place: None };
+        assert_eq!(plain.encode(), [[1, 2, 3, 4, 5].map(u64::to_le_bytes).as_flattened(), b"till"].concat());
+        for state in [plain, SourceState { place: Some([BEFORE_PLACE; 24]), ..plain }] {
+            assert_eq!(SourceState::parse(&state.encode()), Some(state));
+        }
+    }
+}

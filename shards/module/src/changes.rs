@@ -1,6 +1,6 @@
 //! Which description may follow another (Z10). Stored states, logged events and kept responses must read as before.
 
-use assize_typed::modules::{Description, EventType, Field, IdType, KindType, Type};
+use assize_typed::modules::{Description, EventType, Field, IdType, IndexType, KindType, Type};
 
 /// Each change that is not allowed, with its remedy.
 pub(crate) fn breaches(old: &Description, new: &Description) -> Vec<String> {
@@ -199,6 +199,23 @@ pub(crate) fn filling(old: &Description, new: &Description) -> Option<Descriptio
     fills(&filling).then_some(filling)
 }
 
+/// What `new` runs under if it may follow `old` in all but the indexes that `old` is filling, and lacks those.
+pub(crate) fn still_filling(old: &Description, new: &Description) -> Option<Description> {
+    let mut next = Description { reaches: true, ..new.clone() };
+    for kind in &mut next.kinds {
+        let Some(before) = old.kind(kind.number) else { continue };
+        let is_known = |index: &IndexType| before.indexes.iter().any(|known| known == index);
+        if !kind.indexes.iter().all(is_known)
+            || !kind.sweeps.iter().all(|number| before.sweeps.contains(number))
+        {
+            return None;
+        }
+        kind.indexes.extend(before.indexes.iter().filter(|index| index.filling).cloned());
+        kind.sweeps.clone_from(&before.sweeps);
+    }
+    (fills(old) && breaches(old, &next).is_empty()).then_some(next)
+}
+
 pub(crate) fn fills(description: &Description) -> bool {
     description.kinds.iter().flat_map(|kind| &kind.indexes).any(|index| index.filling)
 }
@@ -222,7 +239,7 @@ pub(crate) fn following(old: &Description, mut new: Description) -> Result<Descr
     Ok(new)
 }
 
-/// The sweeps of this version have not ended. So a later module that has them runs them again.
+/// The sweeps of this version have not ended. So a later module that has them goes on with them.
 pub(crate) fn forget_sweeps(description: &mut Description) {
     for kind in &mut description.kinds {
         let unfinished = kind.sweeping.take();

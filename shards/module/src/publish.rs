@@ -7,7 +7,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use assize_domain::modules::{CATALOG, Reply, Request};
-use assize_domain::{DomainId, DomainRegistry, EVENT_ENTITIES_MAX, EntityId, LogicVersion, LogicVersions};
+use assize_domain::{
+    Domain, DomainId, DomainRegistry, EVENT_ENTITIES_MAX, EntityId, LogicVersion, LogicVersions,
+};
 use assize_typed::modules::Description;
 use assize_wire::limits::DOMAINS_MAX;
 use assize_wire::{EngineVersion, Hash, Slot};
@@ -28,6 +30,9 @@ pub trait Leader: Replica {
 
     /// How far the sweep of a version is that has one.
     fn sweeping(&mut self, logic: LogicVersion) -> Sweeping;
+
+    /// Whether all entities fit the indexes that this version would fill.
+    fn fit(&mut self, filling: &dyn Domain) -> impl Future<Output = Fit>;
 
     /// Gives the replicas some time to load a version that was just sealed. Clients would else wait for that.
     fn let_load(&mut self);
@@ -51,6 +56,17 @@ pub enum Sweeping {
     UnderWay,
     /// It waits at an entity whose event is not applied.
     Stuck,
+}
+
+/// See [`Leader::fit`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Fit {
+    /// All do.
+    All,
+    /// This names one that does not.
+    Misfit(String),
+    /// The search goes on when the author repeats the publish.
+    Unknown,
 }
 
 /// What an author wants.
@@ -145,8 +161,7 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
                 if stage == Stage::InForce {
                     Writer { leader, together }.confirm(current.logic).await?;
                 }
-                let hash = current.record.map(|record| record.code.hash);
-                return Ok(Published { version: current.logic.version, slot: None, hash, stage });
+                return Ok(current.staying(stage));
             }
             Step::Publish(next) => *next,
         },
@@ -156,7 +171,21 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
             return Err(Refusal::Impossible(format!("the cluster has no domain `{name}`")));
         }
     };
-    types_of(&next.description).map_err(Refusal::Impossible)?;
+    let types = types_of(&next.description).map_err(Refusal::Impossible)?.domain(u16::MAX, None);
+    if let Some((current, reach)) =
+        current.as_ref().zip(types.reach()).filter(|_| matches!(wish, Wish::Module(_)))
+    {
+        if !reach.sweeps().is_empty() && in_force.engine() < EngineVersion::V10 {
+            return Err(Refusal::Impossible(SWEEP_NEEDS_UPGRADE.into()));
+        }
+        if next.stage == Stage::AwaitsSweep && reach.may_misfit() {
+            match leader.fit(&types).await {
+                Fit::All => {}
+                Fit::Unknown => return Ok(current.staying(Stage::AwaitsSweep)),
+                Fit::Misfit(why) => return Err(Refusal::Impossible(format!("{why}. {MISFIT_ADVICE}"))),
+            }
+        }
+    }
     let mut writer = Writer { leader, together };
     if in_force.get(CATALOG.domain).is_none() {
         writer.switch(CATALOG, None).await?;
@@ -281,6 +310,11 @@ impl Current {
         }))
     }
 
+    fn staying(&self, stage: Stage) -> Published {
+        let hash = self.record.map(|record| record.code.hash);
+        Published { version: self.logic.version, slot: None, hash, stage }
+    }
+
     /// Its description as the next version inherits it.
     fn inherited(&self) -> Description {
         let mut description = self.description.clone();
@@ -292,6 +326,9 @@ impl Current {
     }
 
     fn towards(&self, new: &Candidate) -> Result<Step, Refusal> {
+        if let Some(next) = self.beside_stuck_index(new) {
+            return Ok(Step::Publish(Box::new(next)));
+        }
         let whole = at_rest(self.description.clone());
         let breaches = changes::breaches(&whole, &new.description);
         if !breaches.is_empty() {
@@ -333,6 +370,16 @@ impl Current {
                 return Err(Refusal::Impossible(why.into()));
             }
         })))
+    }
+
+    /// While an index waits at an entity, a module without that index may come into force, and the index goes on
+    /// filling. Else no author could add the event that moves or removes the entity (A34).
+    fn beside_stuck_index(&self, new: &Candidate) -> Option<Next> {
+        let description = changes::still_filling(&self.description, &new.description)?;
+        let previous = self.logic.version;
+        let next =
+            Next { code: NextCode::New(Arc::clone(&new.code)), description, previous, stage: Stage::InForce };
+        (self.sweeping == Sweeping::Stuck).then_some(next)
     }
 
     /// It waits for no sweep, since the rules in force may do harm.
@@ -492,6 +539,12 @@ impl<L: Leader> Writer<'_, L> {
         }
     }
 }
+
+const SWEEP_NEEDS_UPGRADE: &str =
+    "a sweep needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
+
+const MISFIT_ADVICE: &str =
+    "Nothing has changed. Move or remove such entities, or begin `equal` with the field of the partition";
 
 const TOO_MANY: &str = "a cluster has at most 8 domains, and the catalog of its modules is one of them";
 

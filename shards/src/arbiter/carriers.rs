@@ -3,15 +3,18 @@
 //! A carrier takes its number only if its event ends for good. That depends on the key and on room for entities, and
 //! the next event of the source depends on that. So such a stripe is *serial*: each event is decided only when all
 //! events before it are committed. The examination has named the entities of every event that may run.
+//!
+//! The carrier of a sweep takes its number only if its event is applied, and its source then keeps its place (A21).
 
 use alloc::vec::Vec;
 
 use assize_domain::EngineReason;
 use assize_wire::EventKey;
+use assize_wire::canary::{self, Canary};
 use assize_wire::event::{EVENT_HEADER_BYTES, Event};
 use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
-use assize_wire::source::{COMMAND_VERSION, Command, SourceId, carried};
+use assize_wire::source::{COMMAND_VERSION, Command, SourceId, SweptPlace, carried, swept_place};
 use assize_wire::version::ENGINE;
 
 use super::asks::Asks;
@@ -47,6 +50,15 @@ struct SourceNumber {
     number: u64,
     /// The hash of the event's body. A carried event has none here, because its key covers that.
     body: Option<u64>,
+    /// Only the carrier of a sweep has one.
+    place: Option<SweptPlace>,
+}
+
+impl Decided {
+    /// Whether the next event of its source depends on how this one ends, also where all homes have room.
+    pub(super) fn is_of_sweep(&self) -> bool {
+        self.number.is_some_and(|number| number.place.is_some())
+    }
 }
 
 impl Serial<'_> {
@@ -80,6 +92,10 @@ impl Serial<'_> {
         if decided.is_carrier && piece.reason == EngineReason::NoRoom.number() {
             return self.stop(decided.index, of_source((Status::Full, piece.reason)));
         }
+        if decided.is_of_sweep() && piece.status != Status::Applied && !canary::armed(Canary::FailedStepTaken)
+        {
+            return;
+        }
         if let Some(seen) = decided.new_key {
             self.asks.record(seen);
         }
@@ -87,10 +103,12 @@ impl Serial<'_> {
             self.sheet.steps[decided.index].decision,
             Decision::Unrun(Unrun::Conflict | Unrun::Full | Unrun::Expired | Unrun::Invalid(_))
         );
-        if let Some(SourceNumber { source, number, body }) = decided.number
+        if let Some(SourceNumber { source, number, body, place }) = decided.number
             && !is_refused
         {
-            self.sources.expecting(source, number, body).expect("it was asked before").take(number, body);
+            let source = self.sources.expecting(source, number, body).expect("it was asked before");
+            source.take(number, body);
+            source.place = place.or(source.place);
         }
     }
 
@@ -108,8 +126,12 @@ impl Serial<'_> {
         }
         let event = inner.unwrap_or(*outer);
         let body = event.number().map(|_| body_hash(&event, self.rules.body_seed));
-        self.sources.expecting(outer.key(), number, body).map_err(of_source)?;
-        Ok(SourceNumber { source: outer.key(), number, body })
+        let source = self.sources.expecting(outer.key(), number, body).map_err(of_source)?;
+        let place = swept_place(outer);
+        if place.is_some() {
+            source.check_keeps_place().map_err(of_source)?;
+        }
+        Ok(SourceNumber { source: outer.key(), number, body, place })
     }
 
     fn stop(&mut self, index: usize, decision: Decision) {

@@ -6,6 +6,7 @@
 //!
 //! One *round* of parcels has all events, unless the stripe has carriers. Then a first, empty round asks the homes for
 //! room. If one has none, each carrier ends a round, because the next event depends on whether it has found room (K35).
+//! The carrier of a sweep always ends one, because the next event depends on whether it is applied (A21).
 //!
 //! Invariants:
 //! * `away` counts the parcels that are not here, and each of those is at a home of the mask;
@@ -126,7 +127,9 @@ impl Travel {
     fn decide_round(&self, serial: &mut Serial<'_>) -> Round {
         for index in self.dealt..serial.sheet.steps.len() {
             match serial.decide(index) {
-                Some(decided) if decided.is_carrier && self.lacks_room => return Round::UpToCarrier(decided),
+                Some(decided) if decided.is_of_sweep() || decided.is_carrier && self.lacks_room => {
+                    return Round::UpToCarrier(decided);
+                }
                 Some(decided) => serial.commit(decided, PieceAt::NONE),
                 None => {}
             }

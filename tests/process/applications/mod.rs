@@ -31,7 +31,7 @@ mod pages;
 mod queries;
 mod reach;
 mod readers;
-mod resharding;
+pub(crate) mod resharding;
 mod retries;
 mod sweeps;
 mod timers;

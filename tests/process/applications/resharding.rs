@@ -15,7 +15,7 @@ use crate::memory::{Shop, metric, small_site};
 use crate::site::{Settings, Site};
 
 /// Restores a backup of the first of these replicas to all of them, with so many shards on two cores.
-fn reshard(sites: &mut [Site], shards: u16) {
+pub(crate) fn reshard(sites: &mut [Site], shards: u16) {
     let (backups, mut told, count) = (folder(), Value::Null, shards.to_string());
     ctl(&["backup", "take", path(backups.path()), "--data", path(&sites[0].data())], 0);
     for (replica, site) in sites.iter_mut().enumerate() {

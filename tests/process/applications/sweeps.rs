@@ -32,12 +32,13 @@ fn listed(engine: &Engine, more: &[&str]) -> Vec<Value> {
     ctl_json(&[&["list", "tickets", "--http", &engine.http()], more].concat(), 0)
 }
 
-/// The source that counts the sweep's events, and their number. The other source's name is odd.
-fn events_source(engine: &Engine) -> (String, u64) {
+/// The sources that count the events of a sweep's jobs, and the sum of those. The other sources' names are odd.
+fn events_sources(engine: &Engine) -> (Vec<String>, u64) {
     let sources = ask_until(engine, "/v1/sources", |answer| answer.status == 200).json();
     let is_even = |source: &&Value| source["name"].as_str().unwrap().ends_with(['0', '2', '4', '6', '8']);
-    let source = sources["sources"].as_array().unwrap().iter().find(is_even).unwrap();
-    (source["name"].as_str().unwrap().to_owned(), source["taken"].as_u64().unwrap())
+    let sources = sources["sources"].as_array().unwrap().iter().filter(is_even);
+    let names = sources.clone().map(|source| source["name"].as_str().unwrap().to_owned());
+    (names.collect(), sources.map(|source| source["taken"].as_u64().unwrap()).sum())
 }
 
 fn await_stuck(engine: &Engine) -> String {
@@ -60,7 +61,7 @@ fn a20_a_sweep_of_more_entities_than_free_keys_ends_and_leaves_those_keys_to_cli
     await_version(&engine, 3);
     apply_all(&engine, (2500..2510).map(|ticket| put(ticket, 1, 0)));
     assert_eq!(listed(&engine, &["--index", "queue", "--equal", "1"]).len(), 2510);
-    assert_eq!((metric(&engine, "live_keys"), events_source(&engine).1), (2510, 2500));
+    assert_eq!((metric(&engine, "live_keys"), events_sources(&engine).1), (2510, 2500));
 }
 
 #[test]
@@ -138,17 +139,19 @@ fn a21_a22_a_sweep_waits_at_a_rejected_entity_names_it_and_goes_on_there_under_e
     let second = cluster.leader();
     assert!(await_stuck(running.engine(second)).contains(last));
     // That ends the sweeper's try, as a time-out does.
-    cluster.client().source(&events_source(running.engine(second)).0).unwrap();
+    for name in events_sources(running.engine(second)).0 {
+        cluster.client().source(&name).unwrap();
+    }
     apply(running.engine(second), &put(ticket, 1, 0));
     running.engine(second).wait_until_said("the sweep is complete", 1);
-    let events = events_source(running.engine(second)).1;
+    let events = events_sources(running.engine(second)).1;
     assert!(events < 2 * TICKETS, "a sweep has begun again: {events} events");
 
     running.spawn(first);
     restart_all(&mut running, 3);
     let engine = running.engine(cluster.leader());
     await_version(engine, 3);
-    assert_eq!(events_source(engine).1, events, "a complete sweep is repeated");
+    assert_eq!(events_sources(engine).1, events, "a complete sweep is repeated");
     assert_eq!(listed(engine, &["--index", "queue", "--equal", "1"]).len() as u64, TICKETS);
     assert!(!ask(engine, "GET", "/metrics").body.contains("assize_sweep_done_percent{"));
     assert!(running.engines.iter().flatten().all(|engine| !engine.said().contains("the sweep is complete")));

@@ -3,6 +3,7 @@
 mod cluster;
 mod dry_run;
 mod http;
+mod sweeps;
 mod tools;
 
 use std::io::Write;

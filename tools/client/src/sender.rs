@@ -36,11 +36,8 @@ impl Sender {
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
             return Err(SourceError::Name);
         }
-        let (id, mut sender) = (SourceId::of(name), random);
-        while sender == 0 || routing.shard_of_key(id.key(sender)) != id.shard(routing.shards) {
-            sender = sender.wrapping_add(1);
-        }
-        let (key, undecided) = (id.key(sender), VecDeque::new());
+        let key = SourceId::of(name).key_from(random, routing);
+        let undecided = VecDeque::new();
         let mut sender = Sender { name: name.to_owned(), origin, key, opened: None, numbered: 0, undecided };
         sender.command(0, Command::Open { replaces: 0, origin, name });
         Ok(sender)

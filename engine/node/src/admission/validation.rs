@@ -10,7 +10,7 @@ use assize_wire::large::LARGE_RESPONSE_BYTES_MAX;
 use assize_wire::limits::EVENT_ENTITIES_MAX;
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
-use assize_wire::source::{Command, carried};
+use assize_wire::source::{Command, SWEEP_CARRIER_VERSION, SourceId, carried};
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::RUN_BYTES_MAX;
 use assize_wire::transaction::Transaction;
@@ -243,7 +243,13 @@ impl<'a> Validator<'a> {
             + event.bytes().len()
             + 2 * RUN_BYTES_MAX * usize::from(carried(event).is_some())
             <= self.limits.stripe_bytes;
-        let Some(inner) = carried(event).filter(|_| self.logic.engine() >= EngineVersion::V8) else {
+        let is_spoken: bool = match event.version() {
+            SWEEP_CARRIER_VERSION => {
+                self.logic.engine() >= EngineVersion::V10 && SourceId::in_key(event.key()).0.is_of_sweep()
+            }
+            _ => self.logic.engine() >= EngineVersion::V8,
+        };
+        let Some(inner) = carried(event).filter(|_| is_spoken) else {
             return Command::parse(event.payload())
                 .filter(|_| fits)
                 .map(|_| Reach::default())

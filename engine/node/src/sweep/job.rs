@@ -1,0 +1,102 @@
+//! What a version sweeps for, and which events an entity gets.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use assize_domain::notation::Mention;
+use assize_domain::reach::KindSweep;
+use assize_domain::{Domain, Payload};
+use assize_wire::EntityId;
+
+use super::Place;
+use super::walk::Found;
+use crate::agreed::Agreed;
+
+/// One walk of a version over its entities.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Job {
+    /// It fills the new indexes. The next version waits for that (A13).
+    Fill,
+    /// It sends an author's event for each entity of a kind. The next version waits for that, too.
+    Send(KindSweep),
+    /// It removes what older logic left.
+    Remove,
+}
+
+/// One event.
+pub(super) struct Task {
+    /// The first entity that it is for.
+    first: Found,
+    pub(super) entities: u64,
+    /// Behind the last of them.
+    pub(super) place: Place,
+    /// Or why the job cannot pass the entity.
+    pub(super) event: Result<Payload, String>,
+}
+
+impl Job {
+    /// Those of a version, in the order in which they run.
+    #[must_use]
+    pub fn all_of(domain: &dyn Domain) -> Vec<Job> {
+        let Some(reach) = domain.reach().filter(|reach| reach.fills()) else {
+            return domain.sweep().map(|_| Job::Remove).into_iter().collect();
+        };
+        let sends = reach.sweeps().iter().copied().map(Job::Send);
+        reach.fills_index().then_some(Job::Fill).into_iter().chain(sends).collect()
+    }
+
+    /// Whether a second event for an entity changes nothing.
+    #[must_use]
+    pub fn may_repeat(self) -> bool {
+        !matches!(self, Job::Send(_))
+    }
+
+    pub(super) fn tasks(self, domain: &dyn Domain, found: &[Found], agreed: &Agreed) -> Vec<Task> {
+        let event_for = |entity: &Found| match self {
+            Job::Fill => match misfit(domain, entity) {
+                Some(why) => Some(Err(why)),
+                None => domain.reach()?.fill(entity.id).map(Ok),
+            },
+            Job::Send(sweep) => domain.reach()?.sweep(sweep, entity.id, &entity.state).map(Ok),
+            Job::Remove => None,
+        };
+        let Some(sweep) = domain.sweep().filter(|_| self == Job::Remove) else {
+            return found.iter().filter_map(|entity| Some(Task::of(&[entity], event_for(entity)?))).collect();
+        };
+        let left: Vec<&Found> =
+            found.iter().filter(|entity| sweep.is_left_over(entity.id, &entity.state)).collect();
+        let removal = |entities: &[&Found]| {
+            let ids: Vec<EntityId> = entities.iter().map(|entity| entity.id).collect();
+            Task::of(entities, Ok(sweep.removal(&ids)))
+        };
+        left.chunks(agreed.event_entities_max as usize).map(removal).collect()
+    }
+}
+
+impl Task {
+    fn of(entities: &[&Found], event: Result<Payload, String>) -> Task {
+        let place = entities[entities.len() - 1].place;
+        Task { first: entities[0].clone(), entities: entities.len() as u64, place, event }
+    }
+
+    pub(super) fn name(&self, domain: &dyn Domain) -> String {
+        name_of(domain, &self.first)
+    }
+}
+
+/// Why an entity has no place in a new index, if it has none (A34).
+pub(super) fn misfit(domain: &dyn Domain, entity: &Found) -> Option<String> {
+    let index = domain.reach()?.misfit(entity.id, &entity.state)?;
+    Some(format!(
+        "{} does not fit the index `{index}`, because the first id of `equal` lies in another partition than the entity",
+        name_of(domain, entity)
+    ))
+}
+
+/// The name by which an operator can look an entity up. Its state may hold that name.
+fn name_of(domain: &dyn Domain, entity: &Found) -> String {
+    let Some(notation) = domain.notation() else { return format!("{:#x}", entity.id.0) };
+    let name = notation.name_in(entity.id, Mention::State(&entity.state));
+    name.unwrap_or_else(|| notation.entity_to_text(entity.id))
+}
