@@ -99,7 +99,7 @@ fn listed(engine: &Engine, more: &[&str]) -> Vec<Value> {
 
 /// Fills the shop. The odd order lies in the middle of the walk, which has the order of a list.
 fn open_shop(leader: &Engine) {
-    Shop::default().publish(leader);
+    Shop { sweeps: false, ..STUCK }.publish(leader);
     for shop in 0..6 {
         apply(leader, (0..ORDERS / 6).map(|n| place(&format!("{shop}:{n}"), &format!("{shop}:1"), 100)));
     }

@@ -208,7 +208,7 @@ impl<'a> PeerMessage<'a> {
         write_message_frame(out, Said { version, kind, tail }, |out| match version {
             EngineVersion::V7 => archive(&v7::Message::of(self, &parts), out),
             EngineVersion::V8 => archive(&v8::Message::of(self, &parts), out),
-            EngineVersion::V9 => archive(&v9::Message::of(self, &parts), out),
+            EngineVersion::V9 | EngineVersion::V10 => archive(&v9::Message::of(self, &parts), out),
             EngineVersion::TRIAL => archive(&trial::Message::of(v9::Message::of(self, &parts)), out),
             _ => archive(&v6::Message::of(self, &parts.as_before), out),
         });
@@ -227,7 +227,9 @@ impl<'a> PeerMessage<'a> {
             let message = match version {
                 EngineVersion::V7 => v7::access(archive).map(|message| message.read(tail)),
                 EngineVersion::V8 => v8::access(archive).map(|message| message.read(tail)),
-                EngineVersion::V9 => v9::access(archive).map(|message| message.read(tail)),
+                EngineVersion::V9 | EngineVersion::V10 => {
+                    v9::access(archive).map(|message| message.read(tail))
+                }
                 EngineVersion::TRIAL => trial::access(archive).map(|message| message.read(tail)),
                 _ => v6::access(archive).map(|message| message.read(tail)),
             };
