@@ -113,7 +113,7 @@ pub(crate) fn peak_kib(engine: &Engine) -> u64 {
 }
 
 fn wait_until_in_force(engine: &Engine) {
-    ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 9);
+    ask_until(engine, "/v1/status", |status| status.json()["engine"]["in_force"] == 10);
 }
 
 #[test]

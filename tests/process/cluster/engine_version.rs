@@ -33,15 +33,15 @@ fn v6_a_cluster_goes_to_the_next_version_and_back_under_load() {
                 let said = String::from_utf8(said).expect("text");
                 assert!(said.contains("without a program that has the version"), "{said}");
                 let status = status_of_all(&all);
-                assert!(status.contains("version 9 in force"), "{status}");
-                assert!(status.contains("in the way of version 10: replica"), "{status}");
+                assert!(status.contains("version 10 in force"), "{status}");
+                assert!(status.contains("in the way of version 11: replica"), "{status}");
             }
         }
     }
     let all = http(&mut running);
     status_of_all(&all);
     for _ in 0..2 {
-        assert_eq!(ctl_document(&["upgrade", "--http", &all], 0)["in_force"], 10);
+        assert_eq!(ctl_document(&["upgrade", "--http", &all], 0)["in_force"], 11);
     }
     let report = load.finish();
     println!("nobody was answered for {:.0} ms at most", report.run.longest_gap_ms);
@@ -52,7 +52,7 @@ fn v6_a_cluster_goes_to_the_next_version_and_back_under_load() {
     running.spawn(old);
     let (status, said) = running.engines[old].take().expect("it was started").wait();
     assert!(
-        !status.success() && said.contains("the cluster has switched to version 10 of the engine"),
+        !status.success() && said.contains("the cluster has switched to version 11 of the engine"),
         "{said}"
     );
     cluster.sites[old].trial_version.set(true);

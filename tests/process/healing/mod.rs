@@ -55,7 +55,7 @@ fn single(settings: Settings, more: &str) -> (Site, Engine) {
 
 fn await_logic(engine: &Engine) {
     ask_until(engine, "/v1/status", |status| {
-        status.json()["domains"][0]["version"] == 3 && status.json()["engine"]["in_force"] == 9
+        status.json()["domains"][0]["version"] == 3 && status.json()["engine"]["in_force"] == 10
     });
 }
 

@@ -60,13 +60,13 @@ fn mismatch_refused_with_its_reason_to_both_operators() {
 /// OtherVersionRefused (V1).
 #[test]
 fn v1_programs_without_a_version_in_common_refuse_each_other() {
-    let later = Speaks { lowest: EngineVersion(10), highest: EngineVersion(11) };
+    let later = Speaks { lowest: EngineVersion(11), highest: EngineVersion(12) };
     let told = refused(|other| other.identity.speaks = later);
     both_say(
         &told,
         1,
         PeerRefusal::OtherVersion,
-        "versions 6 to 9 of the engine, replica 1 one that speaks versions 10 to 11",
+        "versions 6 to 10 of the engine, replica 1 one that speaks versions 11 to 12",
     );
 }
 
