@@ -9,6 +9,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
+use std::time::Duration;
 
 use assize_node::access::{Caller, Right};
 use assize_node::{LinkProofs, Secret};
@@ -20,6 +21,7 @@ use assize_wire::submitters::{NAME_BYTES_MAX, Submitter};
 use rustls::ConnectionCommon;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
@@ -83,14 +85,14 @@ impl Pass {
 }
 
 enum Greeted {
-    Plain(Metered),
+    Plain(Metered, Proof),
     Tls(Box<TlsStream<Metered>>, Arc<Keys>),
 }
 
 impl Greeted {
     fn proof(&self) -> Proof {
         match self {
-            Greeted::Plain(_) => Proof::Plain,
+            Greeted::Plain(_, proof) => proof.clone(),
             Greeted::Tls(stream, keys) => Proof::of(stream.get_ref().1, Some(Arc::clone(keys))),
         }
     }
@@ -102,7 +104,7 @@ impl Greeted {
 
     fn into_io(self) -> Box<dyn Io> {
         match self {
-            Greeted::Plain(stream) => Box::new(stream),
+            Greeted::Plain(stream, _) => Box::new(stream),
             Greeted::Tls(stream, _) => stream,
         }
     }
@@ -148,13 +150,13 @@ impl Gate {
             Ok(caller) => caller,
             Err(why) => {
                 self.refuse(port, from, &why, &proof);
-                part(greeted.into_io(), &refusal(port, &proof, why)).await;
+                self.turn_away(greeted, refusal(port, &proof, why)).await;
                 return None;
             }
         };
         let mut introduction = [0; INTRODUCTION_BYTES];
         let (Metered(socket, _), records) = match greeted {
-            Greeted::Plain(socket) => (socket, None),
+            Greeted::Plain(socket, _) => (socket, None),
             Greeted::Tls(mut stream, keys) => {
                 if is_gateway {
                     stream.read_exact(&mut introduction).await.ok()?;
@@ -199,6 +201,29 @@ impl Gate {
         Some(admitted)
     }
 
+    /// What a caller shows to a replica without TLS.
+    pub async fn plain_proof(&self, socket: &TcpStream) -> Proof {
+        match &self.trust().users {
+            Some(users) => Proof::Local(users.behind(socket).await),
+            None => Proof::Plain,
+        }
+    }
+
+    async fn turn_away(&self, greeted: Greeted, words: Vec<u8>) {
+        match greeted {
+            // Without TLS a port takes one caller after the other, so a refused one must hold no seat and no turn.
+            Greeted::Plain(Metered(socket, _), Proof::Local(_)) => {
+                let Ok(place) = Arc::clone(&self.partings).try_acquire_owned() else { return };
+                let socket = Metered(socket, Arc::default());
+                tokio::spawn(async move {
+                    let _ = timeout(PARTED_WITHIN, part(socket, &words)).await;
+                    drop(place);
+                });
+            }
+            greeted => part(greeted.into_io(), &words).await,
+        }
+    }
+
     pub(crate) fn admit(
         &self,
         trust: &Trust,
@@ -227,11 +252,16 @@ impl Gate {
 
     async fn greet(&self, port: Port, socket: Metered, from: IpAddr) -> Option<Greeted> {
         let trust = self.trust();
-        let Some(own) = &trust.own else { return Some(Greeted::Plain(socket)) };
+        let Some(own) = &trust.own else {
+            // Peers prove the secret instead.
+            let proof =
+                if port == Port::Federation { Proof::Plain } else { self.plain_proof(&socket.0).await };
+            return Some(Greeted::Plain(socket, proof));
+        };
         let mut first = [0];
         socket.0.peek(&mut first).await.ok().filter(|bytes| *bytes > 0)?;
         if first != [HANDSHAKE_RECORD] {
-            return Some(Greeted::Plain(socket));
+            return Some(Greeted::Plain(socket, Proof::Plain));
         }
         // Whoever gave up in the backlog gets no handshake, or those behind would wait until they give up, too.
         socket.0.ready(Interest::READABLE).await.ok().filter(|ready| !ready.is_read_closed())?;
@@ -341,5 +371,6 @@ async fn part(mut stream: impl Io, words: &[u8]) {
     }
 }
 
+const PARTED_WITHIN: Duration = Duration::from_secs(1);
 const HANDSHAKE_RECORD: u8 = 0x16;
 const INTRODUCTION_BYTES: usize = 32 + NAME_BYTES_MAX;

@@ -12,6 +12,7 @@ use assize_setup::config::{ConfigError, ConfigFile, Cores};
 use assize_wire::Members;
 use rustix::thread::{sched_getaffinity, sched_setaffinity};
 use serde::Serialize;
+use tokio::sync::Semaphore;
 
 use crate::accept::with_certificate;
 use crate::audit::Audit;
@@ -48,6 +49,10 @@ pub struct Gate {
     pub(crate) audit: Arc<Audit>,
     pub(crate) replica: u8,
     pub(crate) asks_for_proofs: AtomicBool,
+    /// The replica has been ready, so it knows the cluster's modules.
+    pub(crate) knows_modules: AtomicBool,
+    /// Bounds the refused users who are being told so.
+    pub(crate) partings: Arc<Semaphore>,
     pub(crate) reporter: Mutex<Option<crate::inquiry::Reporter>>,
     cores: Cores,
     /// The crew waits for whoever holds the gate.
@@ -107,6 +112,8 @@ impl Gate {
             audit,
             replica: config.replica,
             asks_for_proofs: AtomicBool::new(false),
+            knows_modules: AtomicBool::new(false),
+            partings: Arc::new(Semaphore::new(PARTINGS_MAX)),
             reporter: Mutex::default(),
             cores: config.cores.clone(),
             _badge: Badge::of_this_thread(),
@@ -128,6 +135,11 @@ impl Gate {
     /// Whether the replica has `[tls]`.
     pub fn has_tls(&self) -> bool {
         self.trust().own.is_some()
+    }
+
+    /// Whether a caller needs neither TLS nor an identity, wherever it reaches a port.
+    pub fn is_open(&self) -> bool {
+        self.trust.load().is_open()
     }
 
     /// Whether one of this replica's certificates is for that host, which is in lower case.
@@ -156,7 +168,7 @@ impl Gate {
         let detail = match proof {
             // Replicas ask each other for their status several times a second while a dashboard is open.
             _ if is_replica && port == Port::Http => return,
-            Proof::Plain | Proof::Nothing => "no proof".to_owned(),
+            Proof::Plain | Proof::Local(_) | Proof::Nothing => "no proof".to_owned(),
             Proof::Token(hash) => format!("token sha256:{}...", &hash[..8]),
             Proof::Certificate(shown) => {
                 if self.trust().replica(proof).is_none() {
@@ -217,3 +229,5 @@ impl std::fmt::Debug for Gate {
         write!(f, "Gate(replica {})", self.replica)
     }
 }
+
+const PARTINGS_MAX: usize = 64;

@@ -17,7 +17,7 @@ use rcgen::{
 use rustls::pki_types::{DnsName, ServerName};
 
 use crate::list::identity_named;
-use crate::trust::replica_name;
+use crate::trust::{replica_name, shared_name};
 
 /// Why nothing more was made, in words.
 pub type IssueError = Box<dyn Error>;
@@ -74,7 +74,7 @@ impl Order {
         };
         let cluster = self.cluster.clone().or_else(|| cluster_in(directory)).unwrap_or("main".to_owned());
         for (replica, hosts) in self.hosts() {
-            let mut names = vec![replica_name(replica, &cluster)];
+            let mut names = vec![replica_name(replica, &cluster), shared_name(&cluster)];
             names.extend(
                 hosts.split('+').filter(|host| !LOOPBACK.contains(host)).chain(LOOPBACK).map(str::to_owned),
             );

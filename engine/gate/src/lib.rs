@@ -5,6 +5,8 @@
 //! | `gate.rs` | [`Gate`]: what all doors of a replica share |
 //! | `trust.rs` | from a proof to a caller, by the files as they are now |
 //! | `list.rs` | the access list |
+//! | `narrowed.rs` | what stays of it when its file cannot be used |
+//! | `users.rs`, `sockets.rs` | which user of the host calls, where there is no TLS |
 //! | `watch.rs` | new files, cutting off, alarms and metrics |
 //! | `expiry.rs` | when certificates end |
 //! | `lobby.rs` | the bounds on whoever has proved nothing yet |
@@ -29,7 +31,10 @@ pub mod inquiry;
 pub mod issue;
 mod list;
 mod lobby;
+mod narrowed;
+mod sockets;
 mod trust;
+mod users;
 mod watch;
 
 pub use accept::{Admitted, Io, Pass, is_in_handshake};
@@ -38,6 +43,7 @@ pub use domains::LiveDomains;
 pub use gate::{Gate, Port};
 pub use lobby::{Lobby, Seat};
 pub use trust::{Proof, Shown};
+pub use users::User;
 
 /// Nothing here panics between two changes that belong together.
 fn locked<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

@@ -56,25 +56,40 @@ impl AccessList {
             format!("line {line}: {}", words.replace(" ,", ","))
         })?;
         let mut list = AccessList::default();
-        let published =
-            sections.values().flat_map(|section| &section.may).filter_map(|text| right_to_publish(text));
-        let published: Vec<Right> = published.collect();
         for (name, section) in sections {
-            list.add(&name, section, |text| right(text, domains, &published))
-                .map_err(|why| format!("[{}]: {why}", name.escape_debug()))?;
+            list.add(&name, section, domains).map_err(|why| format!("[{}]: {why}", name.escape_debug()))?;
         }
-        list.hash = sha256(format!("{list:?}").as_bytes())[..16].to_owned();
-        Ok(list)
+        Ok(list.with_hash())
     }
 
-    fn add(
-        &mut self,
-        name: &str,
-        section: Section,
-        right: impl Fn(&str) -> Result<Right, String>,
-    ) -> Result<(), String> {
+    pub(crate) fn with_hash(mut self) -> AccessList {
+        self.hash = sha256(format!("{self:?}").as_bytes())[..16].to_owned();
+        self
+    }
+
+    /// An alarm for each right to submit whose domain the cluster lacks, and nobody may publish.
+    pub(crate) fn misspelt(&self, domains: &DomainRegistry) -> Vec<String> {
+        let all = || self.rights.iter().flat_map(|(by, rights)| rights.iter().map(move |right| (by, *right)));
+        let is_known = |name: ModuleName| {
+            domains.iter().any(|domain| ModuleName::of(domain.name()) == Some(name))
+                || all().any(|(_, right)| right == Right::PublishAll || right == Right::Publish(name))
+        };
+        let words = |(by, right): (&Submitter, Right)| {
+            let right = right.name(domains);
+            format!(
+                "the access list gives {by} `{right}`, but there is no such domain, and nobody may publish it"
+            )
+        };
+        all()
+            .filter(|(_, right)| matches!(right, Right::SubmitTo(name) if !is_known(*name)))
+            .map(words)
+            .collect()
+    }
+
+    fn add(&mut self, name: &str, section: Section, domains: &DomainRegistry) -> Result<(), String> {
         let by = identity_named(name)?;
-        let rights: BTreeSet<Right> = section.may.iter().map(|text| right(text)).collect::<Result<_, _>>()?;
+        let rights: BTreeSet<Right> =
+            section.may.iter().map(|text| right(text, domains)).collect::<Result<_, _>>()?;
         self.rights.insert(by, rights.into_iter().collect());
         for name in section.certificates {
             if !is_uri(&name) && DnsName::try_from(name.as_str()).is_err() || name.contains('*') {
@@ -94,10 +109,7 @@ impl AccessList {
             }
         }
         for line in section.revoked {
-            // A hash may come with the words that `openssl`, `sha256sum` or the audit log put around it.
-            let words = line.split([' ', '\t', '\n', '=']);
-            let hashes: Vec<_> =
-                words.filter_map(|word| digest(word.trim_start_matches("sha256:"))).collect();
+            let hashes: Vec<String> = digests_in(&line).collect();
             if hashes.is_empty() {
                 return Err("`revoked` takes SHA-256 fingerprints of public keys or of certificates".into());
             }
@@ -155,23 +167,21 @@ fn right_to_publish(text: &str) -> Option<Right> {
     }
 }
 
-/// `domains` are those of the program. Any other name is a mistake, unless somebody in the list may publish it.
-fn right(text: &str, domains: &DomainRegistry, published: &[Right]) -> Result<Right, String> {
+/// `domains` are those of the program. Any other name is a module's: a start reads the list before it knows those.
+pub(crate) fn right(text: &str, domains: &DomainRegistry) -> Result<Right, String> {
     let of_domains = domains.iter().map(|domain| Right::Submit(domain.id()));
     let all: BTreeMap<String, Right> =
         of_domains.chain(Right::OF_CLIENTS).map(|right| (right.name(domains), right)).collect();
-    let is_module = |name: &ModuleName| {
-        published.contains(&Right::PublishAll) || published.contains(&Right::Publish(*name))
-    };
-    let of_module =
-        text.strip_prefix("submit ").and_then(ModuleName::of).filter(is_module).map(Right::SubmitTo);
+    let of_module = text.strip_prefix("submit ").and_then(ModuleName::of).map(Right::SubmitTo);
     all.get(text).copied().or(of_module).or(right_to_publish(text)).ok_or_else(|| {
-        format!(
-            "{text:?} is no right; there are {:?} and \"publish NAME\". \"submit NAME\" of a module needs a section \
-             that may publish it, which need not have a certificate or a token",
-            all.keys()
-        )
+        format!("{text:?} is no right; there are {:?}, \"submit NAME\" and \"publish NAME\"", all.keys())
     })
+}
+
+/// A hash may come with the words that `openssl`, `sha256sum` or the audit log put around it.
+pub(crate) fn digests_in(text: &str) -> impl Iterator<Item = String> {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != ':');
+    words.filter_map(|word| digest(word.trim_start_matches("sha256:")))
 }
 
 /// As `sha256sum` or `openssl x509 -fingerprint` prints it.
@@ -194,7 +204,7 @@ mod tests {
     fn s1_mistakes_are_named_and_tokens_are_not_repeated() {
         for (text, words) in [
             ("[a]\nmay = ['write']", "\"submit inventory\""),
-            ("[a]\nmay = ['submit bnak', 'publish bank']", "a section that may publish it"),
+            ("[a]\nmay = ['submit Bank']", "no right"),
             ("[a]\nmay = ['replicate']", "no right"),
             ("[a]\nmay = []\ntokens = ['SECRET']", "not the token"),
             ("[a]\nmay = []\ntokens = 'SECRET'", "line 3"),

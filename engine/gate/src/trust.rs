@@ -15,12 +15,15 @@ use rustls::{CommonState, Connection, ConnectionCommon};
 
 use crate::list::{AccessList, normal_name};
 use crate::locked;
+use crate::users::{User, Users};
 
 /// What somebody has shown.
 #[derive(Clone, Debug)]
 pub enum Proof {
     /// Nothing, and without TLS.
     Plain,
+    /// The same where the owner of the caller's socket counts (S29). None if no open socket was found.
+    Local(Option<Arc<User>>),
     /// Nothing, over TLS.
     Nothing,
     /// A certificate that rustls has verified.
@@ -56,6 +59,12 @@ impl Proof {
         })
     }
 
+    /// Whether the connection lacks TLS.
+    #[must_use]
+    pub fn is_plain(&self) -> bool {
+        matches!(self, Proof::Plain | Proof::Local(_))
+    }
+
     pub(crate) fn certificate(&self) -> Option<&Certificate> {
         let Proof::Certificate(shown) = self else { return None };
         Some(&shown.certificate)
@@ -65,9 +74,7 @@ impl Proof {
     #[must_use]
     pub fn with_authorization(&self, header: Option<&[u8]>) -> Proof {
         match header.and_then(|header| header.split_at_checked("Bearer ".len())) {
-            Some((scheme, token))
-                if scheme.eq_ignore_ascii_case(b"Bearer ") && !matches!(self, Proof::Plain) =>
-            {
+            Some((scheme, token)) if scheme.eq_ignore_ascii_case(b"Bearer ") && !self.is_plain() => {
                 Proof::Token(sha256(token.trim_ascii()))
             }
             _ => self.clone(),
@@ -164,6 +171,11 @@ pub(crate) fn replica_name(replica: usize, cluster: &str) -> String {
     format!("replica-{replica}.{cluster}.assize")
 }
 
+/// The name that the certificates of all replicas have, for a proxy that verifies only one.
+pub(crate) fn shared_name(cluster: &str) -> String {
+    format!("replicas.{cluster}.assize")
+}
+
 /// All that decides who somebody is.
 #[derive(Clone, Debug)]
 pub(crate) struct Trust {
@@ -174,12 +186,18 @@ pub(crate) struct Trust {
     /// By the newest list.
     pub(crate) members: Members,
     pub(crate) without_certificate: WithoutCertificate,
+    /// With `"auto"` and no TLS.
+    pub(crate) users: Option<Arc<Users>>,
 }
 
 impl Trust {
     pub(crate) fn identify(&self, proof: &Proof, from: IpAddr) -> Result<Caller, String> {
         let by = match proof {
             Proof::Plain | Proof::Nothing if self.needs_no_proof(from) => return Ok(Caller::trusted(from)),
+            Proof::Local(user) => {
+                self.users.as_ref().ok_or("this replica asks for no user")?.check(user.as_deref())?;
+                return Ok(Caller::trusted(from));
+            }
             Proof::Plain => {
                 Err("this port speaks TLS: use --identity FILE or ASSIZE_IDENTITY, and https:// in a URL")?
             }
@@ -208,7 +226,7 @@ impl Trust {
         by.with_private_keys(!self.is_open())
     }
 
-    /// Whether everybody who reaches a port is let in. Without TLS it is the addresses of the ports that limit that.
+    /// Whether callers need no identity. Without TLS the addresses of the ports limit them, and `users`.
     pub(crate) fn is_open(&self) -> bool {
         self.own.is_none() || self.without_certificate == WithoutCertificate::Everybody
     }

@@ -8,15 +8,17 @@ use std::time::{Duration, Instant};
 use assize_domain::DomainRegistry;
 use assize_metrics::{Extra, Kind};
 use assize_node::Secret;
-use assize_setup::config::{ConfigError, ConfigFile, TlsSection};
-use assize_tls::{Certificate, PublicCertificate, Stamp, listed};
+use assize_setup::config::{ConfigError, ConfigFile, TlsSection, WithoutCertificate};
+use assize_tls::{Certificate, PublicCertificate, Stamp, listed, read_text};
 use assize_wire::Members;
 use assize_wire::submitters::Submitter;
 use rustls::pki_types::UnixTime;
 
 use crate::expiry::{Expiry, expiries};
 use crate::list::AccessList;
+use crate::narrowed::narrowed;
 use crate::trust::{Own, Trust};
+use crate::users::Users;
 use crate::{Entry, Gate, Happened, Pass, Shown, locked};
 
 /// Each is read by itself, so that a broken certificate does not hold up a revocation.
@@ -99,8 +101,17 @@ impl Files {
         getrandom::fill(&mut secret).expect("the system has random numbers");
         let (secrets, without_certificate) =
             (vec![Secret(secret)], file.config.listen.without_certificate.unwrap_or_default());
-        let mut trust =
-            Trust { own: None, public: None, list: Arc::default(), secrets, members, without_certificate };
+        let goes_by_users = without_certificate == WithoutCertificate::Auto && file.config.tls().is_none();
+        let users = goes_by_users.then(|| Arc::new(Users::new()));
+        let mut trust = Trust {
+            own: None,
+            public: None,
+            list: Arc::default(),
+            secrets,
+            members,
+            without_certificate,
+            users,
+        };
         let mut parts = Vec::new();
         if let Some(tls) = file.config.tls() {
             parts.extend([Part::Identity(tls.clone()), Part::Access(tls.clone())]);
@@ -149,11 +160,17 @@ impl Gate {
     /// to be called once a second.
     pub fn look(&self) -> BTreeSet<String> {
         let mut alarms = self.read_changed();
+        let unusable_files = alarms.len() as u64;
         let trust = self.trust();
+        trust.users.iter().for_each(|users| users.look());
+        if self.knows_modules.load(Relaxed) {
+            alarms
+                .extend(trust.list.misspelt(&self.live_domains.get()).into_iter().take(ALARMS_OF_A_KIND_MAX));
+        }
         self.live_passes().iter().for_each(|pass| pass.review(&trust, self));
         let own_fault = trust.own_fault();
         let mut seen = locked(&self.seen);
-        seen.unusable_files = alarms.len() as u64;
+        seen.unusable_files = unusable_files;
         seen.certificates.retain(|_, of| trust.list.holder(of).is_ok() && !trust.list.has_revoked(of));
         seen.connected.retain(|(_, shown)| shown.strong_count() > 0);
         seen.repeated.retain(|_, at| at.elapsed() < REPEATED_AFTER);
@@ -167,6 +184,11 @@ impl Gate {
         // Many clients' certificates may end on one day, and must not push other alarms out.
         alarms.extend(expiring.take(ALARMS_OF_A_KIND_MAX));
         alarms
+    }
+
+    /// The replica is ready, so a right for a domain that it does not know is a mistake from now on.
+    pub fn note_ready(&self) {
+        self.knows_modules.store(true, Relaxed);
     }
 
     /// A replica that was alone is about to get peers: it reads the cluster's secret from now on (M15).
@@ -232,6 +254,15 @@ impl Gate {
                     self.trust.store(Arc::new(trust));
                     self.note(Entry::of_replica(Happened::Changed, in_force));
                 }
+                Err(error) if let Part::Access(tls) = part => {
+                    // Even the old file is read again when it comes back.
+                    *read = Stamp::of([&tls.access; 0]);
+                    self.narrow(&read_text(&tls.access).unwrap_or_default());
+                    alarms.insert(format!(
+                        "a changed file cannot be used, so only what both it and the old list allow is allowed: {}",
+                        error.found
+                    ));
+                }
                 Err(error) => {
                     alarms.insert(format!(
                         "a changed file cannot be used, so the old one stays: {}",
@@ -241,6 +272,16 @@ impl Gate {
             }
         }
         alarms
+    }
+
+    /// S30: takes away what this text of the access list does not repeat.
+    fn narrow(&self, text: &str) {
+        let trust = self.trust();
+        let list = Arc::new(narrowed(&trust.list, text, &self.domains));
+        if list.hash != trust.list.hash {
+            self.note(Entry::of_replica(Happened::Changed, format!("access list {}, in part", list.hash)));
+            self.trust.store(Arc::new(Trust { list, ..Trust::clone(&trust) }));
+        }
     }
 
     fn live_passes(&self) -> Vec<Arc<Pass>> {

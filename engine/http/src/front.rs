@@ -1,4 +1,4 @@
-//! What every request passes before its route, in this order: its host, its caller, its body, and its cluster.
+//! What every request passes before its route, in this order: its host, site, caller, body and cluster.
 //!
 //! It is one function and not a stack of layers, each of which would cost a request a clone and an allocation.
 
@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 
 use crate::guard::Visit;
 use crate::needs::Needs;
-use crate::{Faces, bounded, hosts, lagging, stamps};
+use crate::{Faces, bounded, hosts, lagging, sites, stamps};
 
 /// `route` gets no caller and no body from a stranger, on a path that needs no identity.
 pub(crate) async fn pass<F: Future<Output = Response>>(
@@ -20,8 +20,15 @@ pub(crate) async fn pass<F: Future<Output = Response>>(
     (head, body): (Parts, Body),
     route: impl FnOnce(Parts, Option<Caller>, Bytes) -> F,
 ) -> Response {
-    if let Err(problem) = hosts::check(faces, &head, visit.reached) {
+    // Over TLS a browser checks the name itself. A load balancer may ask a probe under any name.
+    let needs_name = visit.proof.is_plain() && needs != Needs::Nothing && faces.gate.is_open();
+    if let Err(problem) = hosts::check(faces, &head, visit.reached, needs_name) {
         return fresh(problem.into_response());
+    }
+    if !matches!(needs, Needs::Nothing | Needs::Tls)
+        && let Err(problem) = sites::check(&head)
+    {
+        return closing(visit.refuse(faces, &head, body, problem).await);
     }
     let caller: Option<Caller> = match visit.admit(faces, &head, needs) {
         Ok(caller) => caller,

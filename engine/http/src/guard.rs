@@ -31,7 +31,7 @@ use crate::{Faces, Problem};
 pub(crate) struct Visit {
     from: IpAddr,
     pub(crate) reached: Option<Reached>,
-    proof: Proof,
+    pub(crate) proof: Proof,
     /// Its place among the strangers, and then among the `connections_max` of `shares`.
     seat: Arc<Seat>,
     pub(crate) shares: Arc<Shares>,
@@ -118,7 +118,7 @@ impl Visit {
             .with_authorization(request.headers.get(header::AUTHORIZATION).map(HeaderValue::as_bytes));
         let caller = match gate.identify(&proof, self.from) {
             Ok(caller) => caller,
-            Err(_) if needs == Needs::Nothing || needs == Needs::Tls && !matches!(proof, Proof::Plain) => {
+            Err(_) if needs == Needs::Nothing || needs == Needs::Tls && !proof.is_plain() => {
                 return Ok(None);
             }
             Err(why) => {

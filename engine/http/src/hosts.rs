@@ -12,7 +12,7 @@ use crate::{Faces, Problem};
 pub struct Hosts {
     /// What the machine and the other replicas are known by.
     known: Vec<String>,
-    /// What the configuration names besides. With any of them, callers on other machines are held to a name, too.
+    /// What the configuration names besides. With any of them, callers with TLS are held to a name, too.
     named: Vec<String>,
 }
 
@@ -28,8 +28,8 @@ impl Hosts {
         Hosts { known: known.map(lower).collect(), named: named.into_iter().map(lower).collect() }
     }
 
-    /// Whether a request for this host, which came to this address of the machine, is for the replica.
-    fn is_meant(&self, host: &str, reached: IpAddr, is_certified: impl Fn(&str) -> bool) -> bool {
+    /// Whether a request for this host is for the replica. `has` knows further names of it.
+    fn is_meant(&self, host: &str, needs_name: bool, has: impl Fn(&str) -> bool) -> bool {
         let name = host.rsplit_once(':').filter(|(_, port)| port.bytes().all(|byte| byte.is_ascii_digit()));
         let name = name.map_or(host, |(name, _)| name).trim_end_matches('.').to_lowercase();
         // No page elsewhere has an address for its name, nor a name without a dot, such as `localhost`.
@@ -39,16 +39,18 @@ impl Hosts {
             || name.ends_with(".localhost")
             || self.known.contains(&name)
             || self.named.contains(&name)
-            || is_certified(&name)
-            || self.named.is_empty() && !reached.to_canonical().is_loopback()
+            || self.named.is_empty() && !needs_name
+            || has(&name)
     }
 }
 
-/// Refuses what is for somebody else. A program that names nobody is no page.
+/// Refuses what is for somebody else. A program that names nobody is no page. On loopback every request
+/// needs a name of the replica.
 pub(crate) fn check(
     faces: &Faces,
     request: &axum::http::request::Parts,
     reached: Option<Reached>,
+    needs_name: bool,
 ) -> Result<(), Problem> {
     let mut hosts = request.headers.get_all(header::HOST).iter();
     let (named, another) = (hosts.next(), hosts.next());
@@ -56,10 +58,15 @@ pub(crate) fn check(
         return Err(Problem::malformed("the header Host is there twice".to_owned()));
     }
     let host = request.uri.authority().map(|authority| authority.as_str().into());
-    let is_certified = |name: &str| faces.gate.is_certified_as(name);
+    // Clients learn the names of members that this replica's file may lack.
+    let has = |name: &str| {
+        faces.gate.is_certified_as(name)
+            || faces.bulletin.news().places.values().any(|place| place.host.eq_ignore_ascii_case(name))
+    };
+    let is_loopback = |reached: SocketAddr| reached.ip().to_canonical().is_loopback();
     match (host.or_else(|| named.map(|host| String::from_utf8_lossy(host.as_bytes()))), reached) {
         (Some(host), Some(Reached(reached)))
-            if !host.is_empty() && !faces.hosts.is_meant(&host, reached.ip(), is_certified) =>
+            if !host.is_empty() && !faces.hosts.is_meant(&host, needs_name || is_loopback(reached), has) =>
         {
             Err(Problem::another_host(&host))
         }
@@ -73,7 +80,6 @@ mod tests {
 
     #[test]
     fn a_name_that_nobody_here_has_is_refused_where_a_page_could_use_it() {
-        let (here, elsewhere) = ("127.0.0.1".parse().unwrap(), "10.0.0.7".parse().unwrap());
         let known = ["Box7.example", "replica-1.example"].map(str::to_owned);
         let hosts = Hosts::new(known.clone().into_iter(), Vec::new());
         for (host, is) in [
@@ -89,13 +95,13 @@ mod tests {
             ("localhost.page.example", false),
             ("10.0.0.7.page.example", false),
         ] {
-            assert_eq!(hosts.is_meant(host, here, |_| false), is, "{host}");
-            assert!(hosts.is_meant(host, elsewhere, |_| false), "{host}");
+            assert_eq!(hosts.is_meant(host, true, |_| false), is, "{host}");
+            assert!(hosts.is_meant(host, false, |_| false), "{host}");
         }
         let hosts = Hosts::new(known.into_iter(), Vec::from(["Assize.Example".to_owned()]));
-        for address in [here, elsewhere, "::ffff:127.0.0.1".parse().unwrap()] {
-            assert!(hosts.is_meant("assize.example:443", address, |_| false));
-            assert!(!hosts.is_meant("page.example", address, |_| false));
+        for needs_name in [true, false] {
+            assert!(hosts.is_meant("assize.example:443", needs_name, |_| false));
+            assert!(!hosts.is_meant("page.example", needs_name, |_| false));
         }
     }
 }

@@ -28,7 +28,7 @@
 //! | `domains.rs` | `GET /v1/domains/{domain}`: a domain's JSON Schema and description |
 //! | `logs.rs` | `/v1/domains/{domain}/logs`: what rules have printed |
 //! | `publish.rs` | `/v1/domains/{domain}/module` and `/back`: an author changes a domain's rules |
-//! | `lagging.rs` | 503 in the place of 400, while this replica may lack a module |
+//! | `lagging.rs` | 503 in the place of an answer that may be wrong, while this replica may lack a module |
 //! | `openapi.rs` | `GET /v1/openapi.json`: all of this, for programs, in `openapi.json` |
 //! | `dashboard.rs` | `GET /`: the live dashboard, whose files are in `assets/` |
 //! | `problem.rs` | errors, as RFC 9457 has them |
@@ -39,6 +39,7 @@
 //! | `front.rs` | what every request passes before its route |
 //! | `guard.rs` | who calls and whether it may; `GET /v1/whoami` |
 //! | `hosts.rs` | whom a request is for |
+//! | `sites.rs` | whether a page of another site has sent it |
 //! | `negotiation.rs` | what a caller would rather have |
 //! | `server.rs`, `threads.rs` | the threads that serve them |
 //!
@@ -93,6 +94,7 @@ mod scan_request;
 mod server;
 mod shares;
 mod silence;
+mod sites;
 mod sorted;
 mod sources;
 mod stamps;

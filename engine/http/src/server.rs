@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use assize_gate::{Gate, Io, Lobby, Port, Proof, crew};
+use assize_gate::{Gate, Io, Lobby, Port, crew};
 use axum::Router;
 use futures_util::FutureExt;
 use futures_util::future::{Either, select};
@@ -239,10 +239,14 @@ async fn accept(listener: TcpListener, desks: &[Desk], gate: Arc<Gate>, limits: 
             yield_now().await;
             continue;
         }
-        let visit = Arc::new(Visit::new(from, reached, Proof::Plain, Arc::default(), shares));
+        let proof = gate.plain_proof(&stream).await;
+        let visit = Arc::new(Visit::new(from, reached, proof, Arc::default(), shares));
         visit.find_place().await;
         if visit.has_place() {
-            desk.handle.spawn(serve(Box::new(stream), router, limits, visit, draining));
+            desk.handle.spawn(async move {
+                let served = serve(Box::new(stream), router, limits, Arc::clone(&visit), draining);
+                select(pin!(served), pin!(visit.cut_off(&gate))).await;
+            });
         } else if let Ok(place) = Arc::clone(&room_to_tell).try_acquire_owned() {
             // Whoever comes while many are being told is closed without a word, and so is whoever does not listen.
             desk.handle.spawn(async move {
@@ -365,6 +369,7 @@ const TOLD_AT_ONCE_MAX: usize = 64;
 mod tests {
     use std::net::Ipv4Addr;
 
+    use assize_gate::Proof;
     use axum::http::Uri;
 
     use super::*;

@@ -8,13 +8,17 @@
 //! | `failover.rs` | what does a new leader cost many clients |
 //! | `members.rs` | does a cluster under load grow, shrink and replace every machine, whenever its leader dies |
 //! | `strangers.rs` | what can somebody without a certificate do; where does a fresh configuration listen |
+//! | `users.rs` | which users of the host get in without TLS |
+//! | `requests.rs` | what can a web page do; does any body end a replica |
 
 mod doors;
 mod failover;
 mod members;
+mod requests;
 mod rights;
 mod rotation;
 mod strangers;
+mod users;
 
 use std::fs;
 use std::io::Write;

@@ -14,7 +14,7 @@ use crate::engine::DEADLINE;
 use crate::load::adjust;
 use crate::raw::{hello, is_closed};
 use crate::rng::Rng;
-use crate::site::{LOOPBACK, Settings, Site, text};
+use crate::site::{LOOPBACK, Settings, Site};
 
 fn from_another_address(to: &str) -> TcpStream {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
@@ -95,16 +95,15 @@ fn s22_s23_strangers_at_each_port_are_bounded_and_keep_nobody_out() {
 
 /// The address is one for documentation, so nothing is ever opened to other machines.
 #[test]
-fn s20_a_fresh_configuration_stays_on_loopback_and_an_old_one_is_warned() {
+fn s20_a_configuration_stays_on_loopback_unless_it_says_otherwise() {
     let (authority, mut site) = (Authority::new(), Site::formatted(Settings::small()));
     site.settings.host = "192.0.2.1".to_owned();
-    site.without_certificate.set(Some("auto"));
-    let refused = site.run("serve", &[]);
-    assert!(
-        refused.status.code() == Some(2) && text(&refused).contains("without_certificate = \"everybody\""),
-        "{}",
-        text(&refused)
-    );
+    for who in [None, Some("auto"), Some("loopback")] {
+        site.without_certificate.set(who);
+        let mut refused = site.spawn();
+        refused.wait_until_said("without_certificate = \"everybody\"", 1);
+        assert_eq!(refused.wait().0.code(), Some(2), "{who:?}");
+    }
     let said = |without_certificate| {
         site.without_certificate.set(without_certificate);
         let mut engine = site.spawn();
@@ -112,7 +111,6 @@ fn s20_a_fresh_configuration_stays_on_loopback_and_an_old_one_is_warned() {
         engine.said()
     };
     assert!(said(Some("everybody")).contains("says that this network is trusted"));
-    assert!(said(None).contains("is open without a certificate: close it"));
     authority.secure(&site);
     assert!(!said(Some("auto")).contains("is open"));
 }

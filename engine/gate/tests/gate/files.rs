@@ -23,7 +23,7 @@ pub(crate) fn connected(gate: &Gate, identity: &Identity) -> (impl Sized + use<>
     (caller, admitted.unwrap())
 }
 
-fn is_cut((_, admitted): &(impl Sized, Admitted)) -> bool {
+pub(crate) fn is_cut((_, admitted): &(impl Sized, Admitted)) -> bool {
     (&admitted.pass.socket).write(b"?").is_err()
 }
 

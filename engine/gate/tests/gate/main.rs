@@ -3,6 +3,7 @@
 mod authorities;
 mod files;
 use assize_test_support::fuzz::tls as fuzz;
+mod lists;
 mod place;
 mod proofs;
 mod records;

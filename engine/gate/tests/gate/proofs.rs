@@ -38,7 +38,7 @@ fn s1_each_mistake_with_a_certificate_is_told_in_words() {
     refused(as_client(&gate, &other.identity("client")), "its certificate is from another authority");
     refused(
         call(&gate, Port::Client, &client, "b.example", Protocol::Client),
-        "other names than b.example (replica-0.main.assize, localhost",
+        "other names than b.example (replica-0.main.assize, replicas.main.assize, localhost",
     );
     refused(call(&gate, Port::Client, &client, "localhost", Protocol::Http), "wrong port");
     gate.flush();

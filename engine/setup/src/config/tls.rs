@@ -36,7 +36,8 @@ impl Default for TlsSection {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WithoutCertificate {
-    /// Nobody with TLS, since a proxy on this machine would let the world in; loopback without it.
+    /// Nobody with TLS, since a proxy on this machine would let the world in. Without TLS: the replica's own user, its
+    /// group and root.
     #[default]
     Auto,
     /// Nobody.
@@ -92,9 +93,7 @@ impl ConfigFile {
                 Ok(Some("[listen] without_certificate says that this network is trusted"))
             }
             (_, Some(_)) => Ok(None),
-            // The first release had no such key, and its configurations keep working.
-            (None, None) => Ok(Some("close it with `assize certificates` and [tls]")),
-            (Some(_), None) => {
+            (_, None) => {
                 let accepted = "a loopback address. For another one set [tls] identity (`assize certificates` makes the files), \
                                 or say that the network is trusted: [listen] without_certificate = \"everybody\"";
                 Err(self.source.refuse(
