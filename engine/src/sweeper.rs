@@ -305,7 +305,7 @@ impl<'a> Sweeper<'a> {
     fn show_stuck(&mut self, why: String) {
         if self.stuck.as_ref() != Some(&why) {
             tracing::warn!(
-                code = %"sweep-repeated", domain = self.domain.name(), version = self.domain.version(), why,
+                code = %"sweep-repeated", domain = self.domain.name(), version = self.domain.version(),
                 "an event of a sweep was not applied, so the sweep waits there and tries again"
             );
         }

@@ -38,11 +38,13 @@ pub(crate) async fn check(
         _ => Ok(MalformedEvent { event, detail: problem.detail.clone() }),
     });
     let malformed = Some(malformed.collect::<Result<Vec<_>, _>>()?).filter(|all| !all.is_empty());
-    Ok(Json(CheckAnswer {
-        malformed,
-        events: events.len(),
-        details: query.details.then(|| details(&faces, &events)),
-    }))
+    let mut shown = query.details.then(|| details(&faces, &events));
+    // A replica that replays may not have come to that logic yet.
+    if shown.iter().flat_map(|shown| &shown.encoded).any(|event| event.needs_logic.is_some()) {
+        crate::lagging::catch_up(&faces, crate::lagging::ELECTED_WITHIN).await?;
+        shown = Some(details(&faces, &events));
+    }
+    Ok(Json(CheckAnswer { malformed, events: events.len(), details: shown }))
 }
 
 fn details(faces: &Faces, events: &[NewEvent]) -> CheckDetails {

@@ -1,8 +1,13 @@
 //! A replica knows a module only when it has executed the slot of its publish. Until then it must not say that a domain
-//! or an event does not exist: a client takes 400 as final, and would give up a good event (Z14).
+//! or an event does not exist: a client takes 400 as final, and would give up a good event (Z14). Nor
+//! must it name an old version as the one in force.
 
 use std::time::{Duration, Instant};
 
+use assize_domain::notation::DomainName;
+use assize_domain::{DomainId, DomainRegistry};
+use axum::extract::MatchedPath;
+use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use tokio::time::sleep;
 
@@ -27,13 +32,39 @@ pub(crate) async fn confirm_each(faces: &Faces, refused: &[(usize, Problem)]) ->
     Ok(())
 }
 
+/// Holds a request back that asks what is in force. It waits before its turn, so that status and metrics get theirs.
+pub(crate) async fn await_in_force(faces: &Faces, head: &Parts) -> Result<(), Problem> {
+    let domain = match head.extensions.get::<MatchedPath>().map(MatchedPath::as_str) {
+        Some("/v1/openapi.json") => None,
+        Some("/v1/domains/{domain}") => {
+            let name = head.uri.path().rsplit('/').next().unwrap_or_default();
+            DomainName::Name(name.to_owned()).find(&faces.domains()).ok()
+        }
+        _ => return Ok(()),
+    };
+    if is_fixed(&faces.domains(), domain) { Ok(()) } else { catch_up(faces, ELECTED_WITHIN).await }
+}
+
 async fn confirm(faces: &Faces, doubt: Doubt) -> Result<(), Problem> {
-    let domains = faces.domains();
-    // No module can take the place of a domain without a description.
-    if doubt.domain.and_then(|id| domains.newest_of(id)).is_some_and(|domain| domain.description().is_none())
-    {
+    if is_fixed(&faces.domains(), doubt.domain) {
         return Ok(());
     }
+    catch_up(faces, CAUGHT_UP_WITHIN).await?;
+    if faces.domains().newest() == doubt.known {
+        Ok(())
+    } else {
+        Err(Problem::new(503, "Not ready", "this replica has just loaded a module: try again".to_owned()))
+    }
+}
+
+/// No module can take the place of a domain without a description.
+fn is_fixed(domains: &DomainRegistry, domain: Option<DomainId>) -> bool {
+    domain.and_then(|id| domains.newest_of(id)).is_some_and(|domain| domain.description().is_none())
+}
+
+/// Waits until this replica has executed all that it knows of now.
+pub(crate) async fn catch_up(faces: &Faces, within: Duration) -> Result<(), Problem> {
+    let domains = faces.domains();
     let began = Instant::now();
     let mut readings = faces.board.read();
     // The leader may have answered a publish whose slot this replica has only accepted.
@@ -43,19 +74,17 @@ async fn confirm(faces: &Faces, doubt: Doubt) -> Result<(), Problem> {
         0
     };
     while !readings.is_ready() || readings.control.published < awaited {
-        if readings.is_quarantined() || began.elapsed() >= CAUGHT_UP_WITHIN {
+        if readings.is_quarantined() || began.elapsed() >= within {
             return Err(Problem::not_ready_at(faces, &readings));
         }
         // The cores wake nobody when they write their numbers.
         sleep(LOOKED_EVERY).await;
         readings = faces.board.read();
     }
-    if faces.domains().newest() == doubt.known {
-        Ok(())
-    } else {
-        Err(Problem::new(503, "Not ready", "this replica has just loaded a module: try again".to_owned()))
-    }
+    Ok(())
 }
 
+/// An election fits in, and the tools' five seconds for an answer do not run out.
+pub(crate) const ELECTED_WITHIN: Duration = Duration::from_secs(2);
 const CAUGHT_UP_WITHIN: Duration = Duration::from_millis(500);
 const LOOKED_EVERY: Duration = Duration::from_millis(20);

@@ -41,5 +41,8 @@ pub(crate) async fn purge(
     } else {
         (faces.purge)(Slot(slot))
     };
+    if done == Ok(true) {
+        faces.board.printed.clear();
+    }
     done.map(|done| Json(PurgeAnswer { done })).map_err(Problem::not_purged)
 }

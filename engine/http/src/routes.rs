@@ -71,10 +71,13 @@ async fn in_front(
     next: Next,
 ) -> Response {
     let (head, body) = request.into_parts();
-    let route = |mut head: Parts, caller: Option<Caller>, body: Bytes| {
+    let route = async |mut head: Parts, caller: Option<Caller>, body: Bytes| {
+        if let Err(problem) = crate::lagging::await_in_force(&faces, &head).await {
+            return problem.into_response();
+        }
         caller.map(|caller| head.extensions.insert(caller));
         let kind = Kind::of(&head, &body);
-        visit.shares.run_in_turn(kind, &visit.closer, next.run(Request::from_parts(head, body.into())))
+        visit.shares.run_in_turn(kind, &visit.closer, next.run(Request::from_parts(head, body.into()))).await
     };
     front::pass(&faces, &visit, (crate::guard::needs(&head), false), (head, body), route).await
 }

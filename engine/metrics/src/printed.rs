@@ -53,6 +53,13 @@ impl Printed {
         }
     }
 
+    /// Forgets all lines. The numbers of new ones go on.
+    pub fn clear(&self) {
+        for kept in self.0.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
+            kept.first += std::mem::take(&mut kept.lines).len() as u64;
+        }
+    }
+
     /// From the line with this number on. It begins with the oldest if that is gone, or lies beyond the next one.
     #[must_use]
     pub fn page(&self, domain: u16, from: u64) -> PrintedPage {

@@ -11,10 +11,18 @@ pub(crate) fn log(notice: &Notice) {
     let (from, leader, slot) =
         (from.map(|from| from.0), leader.map(|leader| leader.0), slot.map(|slot| slot.0));
     let (ballot, digest) = (ballot.map(display), digest.map(display));
+    let mut text = notice.to_string();
+    // Responses and states stay out of the log (S33).
+    if let (Notice::DivergenceReport(_), Some(at)) = (notice, text.find(": expected ")) {
+        text.replace_range(
+            at..,
+            ". Before this replica restarts, `assizectl divergence show` has both results",
+        );
+    }
     match level {
-        Level::Info | Level::Over(_) => tracing::info!(from, leader, slot, ballot, digest, %code, "{notice}"),
-        Level::Warning => tracing::warn!(from, leader, slot, ballot, digest, %code, "{notice}"),
-        Level::Alarm(_) => tracing::error!(from, leader, slot, ballot, digest, %code, "{notice}"),
+        Level::Info | Level::Over(_) => tracing::info!(from, leader, slot, ballot, digest, %code, "{text}"),
+        Level::Warning => tracing::warn!(from, leader, slot, ballot, digest, %code, "{text}"),
+        Level::Alarm(_) => tracing::error!(from, leader, slot, ballot, digest, %code, "{text}"),
     }
 }
 

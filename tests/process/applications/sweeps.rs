@@ -113,7 +113,8 @@ fn a21_a22_a_sweep_waits_at_a_rejected_entity_names_it_and_goes_on_there_under_e
     let stuck = await_stuck(running.engine(first));
     assert!(stuck.starts_with("the sweep of tickets 2 is stuck at "), "{stuck}");
     assert!(stuck.ends_with(&format!("its event for {last} ends as `rejected` (no_team)")), "{stuck}");
-    running.engine(first).wait_until_said(last, 1);
+    running.engine(first).wait_until_said("sweep-repeated", 1);
+    assert!(!running.engine(first).said().contains(last), "S33: the log names no entity");
     let told = text(&ctl(&["status", "--http", &running.engine(first).http()], 11));
     assert!(told.contains(&stuck), "{told}");
     let labels = "{domain=\"tickets\",version=\"2\"}";

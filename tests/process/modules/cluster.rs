@@ -201,7 +201,7 @@ fn z9_while_every_event_loops_the_leader_stays_and_goes_back() {
     publish(leader, &Tally::times(0));
     let mut client = cluster.client();
     let flood = std::thread::spawn(move || client.submit(&(0..4000).map(add).collect::<Vec<_>>()).unwrap());
-    leader.wait_until_said("used up their fuel", 1);
+    leader.wait_until_said("domain-fault", 1);
     let answer = back(leader, 2).json();
     assert_eq!(answer["version"], 3, "{answer}");
     let answers = flood.join().unwrap();

@@ -61,7 +61,7 @@ fn z6_callers_see_the_module_and_not_the_catalog() {
 fn z13_no_proxy_and_no_page_publishes_without_a_certificate_and_no_file_is_too_large() {
     let site = Site::formatted(Settings::small());
     let engine = site.start();
-    for header in ["origin: http://localhost:3000", "x-forwarded-for: 10.0.0.7"] {
+    for header in ["origin: http://assize", "x-forwarded-for: 10.0.0.7"] {
         for (method, route) in [("PUT", "module"), ("POST", "back")] {
             let path = format!("/v1/domains/tally/{route}");
             let answer = ask_with(&engine, method, &path, &format!("{header}\r\n{JSON}"), r#"{"from": 1}"#);
@@ -101,4 +101,42 @@ fn z14_a_replica_that_has_missed_a_publish_refuses_nothing_for_good() {
     );
     assert_eq!(ask(engine, "GET", "/v1/entities/tally/counter:7").status, 503);
     assert_eq!(post(engine, None, &json!({"domain": "inventory", "event": {"add": {}}})).status, 400);
+}
+
+#[test]
+fn z14_a_replica_names_the_version_in_force_only_when_it_has_caught_up() {
+    let cluster = Cluster::formatted();
+    let mut running = Running::start(&cluster);
+    for factor in 1..=6 {
+        publish(running.engine(cluster.leader()), &Tally::times(factor));
+    }
+    (0..3).for_each(|replica| running.kill(replica));
+    running.spawn(0);
+    let first = running.engine(0);
+    first.wait_until_said("\nhttp ", 1);
+    ask_until(first, "/v1/status", |answer| answer.status == 200);
+    let alone = ask(first, "GET", "/v1/openapi.json").status;
+    let mut tool = crate::site::assizectl();
+    tool.args(["generate", "python", "tally", "--timeout", "90", "--http", &first.http()]);
+    let tool = std::thread::spawn(move || tool.output().unwrap());
+    running.spawn_all();
+    let answer = ask_until(running.engine(0), "/v1/domains/tally", |answer| answer.status == 200).json();
+    assert_eq!((alone, answer["versions"].as_array().unwrap().last()), (503, Some(&json!(6))));
+    let generated = tool.join().unwrap();
+    assert!(generated.status.success(), "{}", text(&generated));
+}
+
+#[test]
+fn s33_the_text_of_a_fault_stays_out_of_the_log_and_ends_with_a_purge() {
+    let site = Site::new(Settings::small());
+    site.format(&["--warden-capacity", "1Mi", "--entity-capacity", "16Ki", "--warden-ttl", "2s"]);
+    let mut engine = site.start();
+    publish(&engine, &Tally::times(0));
+    submit(&engine, "add", 7, 1);
+    engine.wait_until_said("domain-fault", 1);
+    ask_until(&engine, "/v1/domains/tally/logs", |lines| lines.body.contains("used up their fuel"));
+    ctl(&["purge", "--http", &engine.http()], 0);
+    let lines = ask(&engine, "GET", "/v1/domains/tally/logs").json()["lines"].to_string();
+    assert_eq!((lines.as_str(), engine.said().contains("used up their fuel")), ("[]", false));
+    engine.stop();
 }

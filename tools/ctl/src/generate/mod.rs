@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use crate::cli::Where;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
-use crate::remote::{Cluster, in_path};
+use crate::remote::Cluster;
 
 /// `assizectl generate`.
 #[derive(Clone, Debug, Args)]
@@ -64,8 +64,7 @@ struct Generated {
 pub(crate) fn generate(command: &GenerateCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let package: Option<&str> = command.package.as_deref();
     check_package(command.language, package).map_err(Ended::Usage)?;
-    let domain: Value =
-        Cluster::at(&command.at)?.document(&format!("/v1/domains/{}", in_path(&command.domain)))?;
+    let domain: Value = Cluster::at(&command.at)?.describe(&command.domain)?;
     let Generated { file, source } = write(command.language, &domain, package)
         .map_err(|why| Ended::No(format!("cannot generate types for {}: {why}", command.domain)))?;
     printer.answer(&json!({"file": file, "source": source}), || source.trim_end().to_owned())?;

@@ -150,7 +150,7 @@ fn begin_table(
     cluster: &Cluster,
     printer: &mut Printer<'_>,
 ) -> Result<Vec<String>, Ended> {
-    let domain: Value = cluster.document(&format!("/v1/domains/{}", in_path(&command.domain)))?;
+    let domain: Value = cluster.describe(&command.domain)?;
     let kinds = domain["schema"]["states"].as_object().into_iter().flatten();
     let indexes = domain["schema"]["indexes"].as_array().map_or(&[][..], Vec::as_slice);
     let is_listed = |kind: &str| {

@@ -185,6 +185,20 @@ impl Cluster {
         self.typed(&self.document(path)?)
     }
 
+    /// A domain's description. It waits for a while until some replica has caught up (Z14).
+    pub(crate) fn describe(&self, domain: &str) -> Result<Value, Ended> {
+        let began = std::time::Instant::now();
+        loop {
+            match self.document(&format!("/v1/domains/{}", in_path(domain))) {
+                // One that still reads its logs answers at once, so asking again needs a pause.
+                Err(Ended::Problem { status: 503, .. }) if began.elapsed() < self.within => {
+                    std::thread::sleep(Duration::from_millis(200));
+                }
+                answer => return answer,
+            }
+        }
+    }
+
     /// What the last answer says.
     fn typed<'a, T: Deserialize<'a>>(&self, answer: &'a Value) -> Result<T, Ended> {
         T::deserialize(answer).map_err(|error| {

@@ -39,7 +39,7 @@ use self::pieces::{Piece, Pieces};
 use self::report::Report;
 use self::survey::Survey;
 use self::unfinished::Unfinished;
-use super::{Cluster, in_path};
+use super::Cluster;
 use crate::cli::{SubmitCommand, Where};
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
@@ -251,7 +251,7 @@ pub(super) fn file_of(
     let mut file = file.map_err(|error| Ended::Usage(error.to_string()))?;
     let domains = with_described(domains, &file, at);
     if let Some(domain) = file.use_schema_in(&domains) {
-        match Cluster::at(at)?.document(&format!("/v1/domains/{}", in_path(domain))) {
+        match Cluster::at(at)?.describe(domain) {
             Ok(described) => file.use_schema(&described["schema"]["event"]),
             // The replica is too old to describe a domain, or lacks this one and will say so of the first row.
             Err(Ended::Problem { status: 400 | 404, .. }) => {}
