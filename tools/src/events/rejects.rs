@@ -67,8 +67,8 @@ impl Rejects {
                 return Err(io::Error::other("it exists, and is no file of rejects: give another name"));
             }
         }
-        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o666);
-        let new = tempfile::Builder::new().permissions(mode).tempfile_in(path.parent().unwrap_or(path))?;
+        // Only its owner may read such a file.
+        let new = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
         Ok(Rejects { path: path.to_owned(), new })
     }
 

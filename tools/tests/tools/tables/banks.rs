@@ -182,6 +182,7 @@ fn a_rejected_row_keeps_its_id_and_its_letters_in_the_file_of_rejects() {
         bad.add(line, "rejected");
         Rejects::create(&path).unwrap().write(&file, &bad).unwrap();
         assert_eq!(rows(std::fs::read(&path).unwrap(), &options), rows_of(&file)[2..]);
+        assert_eq!(std::os::unix::fs::MetadataExt::mode(&path.metadata().unwrap()) & 0o777, 0o600);
     }
 }
 
