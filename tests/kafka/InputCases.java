@@ -115,9 +115,13 @@ final class InputCases {
         Site.require(shop.quantity("item:1:0") == 501, "it passed the record that waits, or stopped before it");
     }
 
+    /** K36 */
     static void compactedInput(Shop shop) throws Exception {
         shop.site.create(shop.in, 1, Map.of("cleanup.policy", "compact"));
-        shop.open().kafka(0, "check", "warn  topic " + shop.in + ": it is compacted");
+        shop.open().kafka(11, "check", "WRONG topic " + shop.in + ": it is compacted");
+        shop.send(Map.of(), List.of(new ProducerRecord<>(shop.in, "key", Books.adjust(ITEM, 1))));
+        shop.connect().stopped(shop.in + "/*", "it is compacted");
+        Site.require(!shop.get("/v1/entities/inventory/" + ITEM).contains("quantity"), "it has read the topic");
     }
 
     static void missingTopic(Shop shop) throws Exception {

@@ -15,7 +15,7 @@ use crate::native::{Described, Polled};
 use crate::output::handover::Found;
 use crate::output::position::States;
 use crate::output::tails::Tails;
-use crate::topics::{Admin, BATCH_BYTES_MAX};
+use crate::topics::{Admin, BATCH_BYTES_MAX, COMPACTED};
 use crate::{Bridge, Failure};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -204,12 +204,8 @@ fn check_topic(
                 return Err("Kafka deletes its old records: set cleanup.policy=compact".into());
             }
             Role::States | Role::Positions => {}
-            _ if policy.contains("compact") => {
-                warn(
-                    &what,
-                    "it is compacted: Kafka may remove a record before it is read, and nobody can tell. Set cleanup.policy=delete",
-                );
-            }
+            Role::Input if policy.contains("compact") => return Err(COMPACTED.into()),
+            _ if policy.contains("compact") => warn(&what, COMPACTED),
             _ => {}
         }
     } else {

@@ -39,7 +39,7 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<End, Failure> {
     let tell = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         tell(panic);
-        std::process::exit(1);
+        crate::leave(1);
     }));
     let stop = Arc::new(AtomicBool::new(false));
     for signal in [SIGTERM, SIGINT] {
@@ -58,7 +58,6 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<End, Failure> {
         survey: Survey::default(),
         topics: topics.map(|topic| (topic.clone(), Task::named(format!("{topic}/*")))).collect(),
     });
-    // This comes before any client of Kafka: a process that exits while their threads start may crash.
     while bridge.check_inputs().is_err() {
         match bridge.learn_inputs().map(|()| bridge.check_inputs()) {
             Ok(Ok(())) => {}
@@ -73,7 +72,8 @@ pub(crate) fn serve(bridge: &Arc<Bridge>) -> Result<End, Failure> {
     }
     let (surveyor, reporter, known) =
         (Arc::clone(&member), Arc::clone(&member), Topics::new(&bridge.brokers)?);
-    thread::spawn(move || surveyor.survey(&known));
+    let admin = Admin::new(&bridge.brokers)?;
+    thread::spawn(move || surveyor.survey(&known, &admin));
     thread::spawn(move || reporter.report());
     // The replica beside it needs CPUs, too, and each reader makes requests of its own.
     let count = (thread::available_parallelism().map_or(1, usize::from) / 2).clamp(1, 4);
@@ -198,7 +198,7 @@ impl Member {
         Ok(())
     }
 
-    fn survey(&self, known: &Topics) {
+    fn survey(&self, known: &Topics, admin: &Admin) {
         let Bridge { config, brokers, .. } = &*self.bridge;
         loop {
             for (at, (topic, whole)) in self.topics.iter().enumerate() {
@@ -208,7 +208,7 @@ impl Member {
                     .range((topic.clone(), 0)..=(topic.clone(), i32::MAX))
                     .map(|((_, partition), task)| (*partition, Arc::clone(task)))
                     .collect::<Vec<_>>();
-                self.survey.ask(known, topic, if is_input { &own } else { &[] });
+                self.survey.ask(known, is_input.then_some(admin), topic, if is_input { &own } else { &[] });
                 match self.survey.of(topic) {
                     Some(Err(missed)) if !is_input && missed.failure == Code::UnknownTopic.into() => {
                         let created =

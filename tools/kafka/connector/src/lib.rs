@@ -81,7 +81,7 @@ struct Bridge {
     batch_bytes: AtomicUsize,
 }
 
-/// Runs `assize-kafka` with these domains, and returns its exit code.
+/// Runs `assize-kafka` with these domains. It returns an exit code if it cannot begin, and otherwise ends the process.
 #[must_use]
 pub fn run(domains: DomainRegistry) -> ExitCode {
     run_with(domains, std::env::args_os().collect())
@@ -90,8 +90,9 @@ pub fn run(domains: DomainRegistry) -> ExitCode {
 /// The same with this command line, for a program that has the connector as one of its commands.
 #[must_use]
 pub fn run_with(domains: DomainRegistry, arguments: Vec<std::ffi::OsString>) -> ExitCode {
+    let say = |failure: Failure| aside::say(format_args!("assize-kafka: {failure}"));
     let ended = |code: u8, failure: Failure| {
-        aside::say(format_args!("assize-kafka: {failure}"));
+        say(failure);
         ExitCode::from(code)
     };
     assize_tools::host::raise_limits();
@@ -124,7 +125,13 @@ pub fn run_with(domains: DomainRegistry, arguments: Vec<std::ffi::OsString>) -> 
         Command::Move(command) => (1, command.carry_out(&bridge)),
         Command::Fill => (1, output::fill::fill(&bridge)),
     };
-    done.map_or_else(|failure| ended(code, failure), |()| ExitCode::SUCCESS)
+    leave(if done.map_err(say).is_ok() { 0 } else { code })
+}
+
+/// Ends the process by `_exit` (K37). `exit` would run OpenSSL's clean-up under the threads of librdkafka.
+fn leave(code: i32) -> ! {
+    let _ = std::io::Write::flush(&mut std::io::stdout());
+    signal_hook::low_level::exit(code)
 }
 
 impl Bridge {

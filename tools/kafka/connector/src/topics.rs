@@ -6,7 +6,9 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
+use rdkafka::admin::{
+    AdminClient, AdminOptions, ConfigResource, NewTopic, ResourceSpecifier, TopicReplication,
+};
 use rdkafka::consumer::Consumer as _;
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::{Offset, TopicPartitionList};
@@ -119,12 +121,22 @@ impl Admin {
 
     /// Settings of a topic, where this user may see them.
     pub(crate) fn settings<const N: usize>(&self, topic: &str, keys: [&str; N]) -> Option<[String; N]> {
-        let options = AdminOptions::new().request_timeout(Some(PATIENCE));
-        let found = wait_for(self.0.describe_configs([&ResourceSpecifier::Topic(topic)], &options))
-            .ok()?
-            .pop()?
-            .ok()?;
+        let found = self.describe(topic).ok()??;
         keys.iter().map(|key| found.get(key)?.value.clone()).collect::<Option<Vec<_>>>()?.try_into().ok()
+    }
+
+    /// K36. False where this user may not see the settings, and an error where no broker has answered.
+    pub(crate) fn is_compacted(&self, topic: &str) -> Result<bool, Failure> {
+        // Nobody polls this client, so it would keep a token that has expired.
+        self.0.inner().context().log_in(self.0.inner())?;
+        let policy = self.describe(topic)?.and_then(|found| found.get("cleanup.policy")?.value.clone());
+        Ok(policy.is_some_and(|policy| policy.contains("compact")))
+    }
+
+    fn describe(&self, topic: &str) -> Result<Option<ConfigResource>, Failure> {
+        let options = AdminOptions::new().request_timeout(Some(PATIENCE));
+        let mut found = wait_for(self.0.describe_configs([&ResourceSpecifier::Topic(topic)], &options))?;
+        Ok(found.pop().and_then(Result::ok))
     }
 
     /// How large a batch for this topic may be (K28), at most `otherwise`.
@@ -135,6 +147,9 @@ impl Admin {
         told.map_or(otherwise, |bytes| (bytes - bytes / 64).saturating_sub(128).clamp(1, otherwise))
     }
 }
+
+pub(crate) const COMPACTED: &str = "it is compacted: Kafka may remove a record before it is read, and nobody can tell. \
+    Set cleanup.policy=delete";
 
 /// The library's default, which fits a topic with Kafka's default.
 pub(crate) const BATCH_BYTES_MAX: usize = 1_000_000;

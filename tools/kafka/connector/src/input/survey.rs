@@ -9,7 +9,7 @@ use rdkafka::error::RDKafkaErrorCode as Code;
 use super::opening::Origins;
 use crate::Failure;
 use crate::task::Task;
-use crate::topics::{Ends, Topics};
+use crate::topics::{Admin, COMPACTED, Ends, Topics};
 
 /// The newest findings, by topic.
 #[derive(Default)]
@@ -22,6 +22,8 @@ pub(crate) struct Survey {
 pub(crate) struct Surveyed {
     /// Before the first question.
     pub(crate) asked: Instant,
+    /// When it was last found not to be compacted (K36).
+    checked: Instant,
     pub(crate) id: u128,
     pub(crate) origins: Origins,
     /// Of the partitions that this program reads, and that have a leader.
@@ -32,7 +34,7 @@ pub(crate) struct Surveyed {
 #[derive(Clone)]
 pub(crate) struct Missed {
     pub(crate) failure: Failure,
-    /// The brokers have answered: it is not there, or not for this user.
+    /// The brokers have answered: it is not there, not for this user, or compacted.
     pub(crate) is_absent: bool,
 }
 
@@ -59,8 +61,14 @@ impl Survey {
         *woken.unwrap_or_else(PoisonError::into_inner).0 = false;
     }
 
-    /// Asks about a topic, and gives the tasks of its partitions their lag.
-    pub(crate) fn ask(&self, topics: &Topics, topic: &str, tasks: &[(i32, Arc<Task>)]) {
+    /// Asks about a topic, and gives the tasks of its partitions their lag. An input comes with `admin`.
+    pub(crate) fn ask(
+        &self,
+        topics: &Topics,
+        admin: Option<&Admin>,
+        topic: &str,
+        tasks: &[(i32, Arc<Task>)],
+    ) {
         let (asked, before) = (Instant::now(), self.of(topic).and_then(Result::ok));
         let missed = |failure| Missed { failure, is_absent: false };
         let described = topics.describe(topic).map_err(|code| Missed {
@@ -71,11 +79,20 @@ impl Survey {
             ),
         });
         let found = described.and_then(|described| {
+            let checked =
+                before.as_ref().filter(|before| before.id == described.id).map(|before| before.checked);
+            let checked = checked.filter(|at| at.elapsed() < POLICY_HOLDS_FOR);
+            if let Some(admin) = admin.filter(|_| checked.is_none())
+                && admin.is_compacted(topic).map_err(missed)?
+            {
+                return Err(Missed { failure: COMPACTED.into(), is_absent: true });
+            }
             let is_led = |partition: &i32| described.in_sync.get(*partition as usize) > Some(&0);
             let led: Vec<i32> = tasks.iter().map(|(partition, _)| *partition).filter(is_led).collect();
             let origins = Origins::of(&topics.cluster().map_err(missed)?, described.id);
             Ok(Arc::new(Surveyed {
                 asked,
+                checked: checked.unwrap_or(asked),
                 id: described.id,
                 origins,
                 ends: topics.ends(topic, &led).map_err(missed)?,
@@ -105,3 +122,4 @@ fn note_lag(task: &Task, ends: Ends, before: Option<Ends>) {
 }
 
 const BEHIND: &str = "wait behind a producer's open transaction";
+const POLICY_HOLDS_FOR: Duration = Duration::from_secs(10);
