@@ -10,6 +10,8 @@ use assize_wire::{EventKey, Slot};
 thread_local! {
     /// The last panic of a domain on this thread.
     static LAST: RefCell<String> = const { RefCell::new(String::new()) };
+    /// The same for the log, without a text that was put together: that may hold a user's values (S33).
+    static FOR_LOG: RefCell<String> = const { RefCell::new(String::new()) };
     /// Until when lines count against the limit, how many did, and the faults that got none.
     static TOLD: Cell<(Option<Instant>, u32, u64)> = const { Cell::new((None, 0, 0)) };
 }
@@ -22,6 +24,8 @@ pub(crate) fn note(panic: &PanicHookInfo<'_>) {
         // A module's text names its author's line. The place where the engine has passed that on would only mislead.
         let place = panic.location().filter(|place| !place.file().contains("typed/src/described/"));
         let _always = place.map(|place| write!(last, ", at {place}"));
+        let at = place.map(|place| format!(", at {place}")).unwrap_or_default();
+        FOR_LOG.set(format!("{}{at}", panic.payload().downcast_ref::<&str>().unwrap_or(&WITHHELD)));
     });
 }
 
@@ -32,7 +36,9 @@ pub(crate) fn last() -> String {
 
 /// Logs the last panic, unless this thread has logged too many lately.
 pub(crate) fn tell(slot: Slot, key: EventKey) {
-    let (now, why): (Instant, String) = (Instant::now(), LAST.take());
+    let now = Instant::now();
+    let text = LAST.take();
+    let why = FOR_LOG.take();
     let (until, lines, untold) = TOLD.get();
     let (until, lines) = if until > Some(now) { (until, lines) } else { (Some(now + PERIOD), 0) };
     if lines == LINES_MAX {
@@ -41,9 +47,12 @@ pub(crate) fn tell(slot: Slot, key: EventKey) {
     TOLD.set((until, lines + 1, 0));
     let why: &str = if why.is_empty() { WITHOUT_PANIC } else { &why };
     tracing::warn!(code = %"domain-fault", %slot, %key, untold, why, "a domain's logic failed, and the event changed nothing");
+    tracing::debug!(%slot, %key, text, "the whole text of that fault");
 }
 
 const WITHOUT_PANIC: &str = "a state is too long, or a reason is out of range";
+const WITHHELD: &str =
+    "its text may hold values: see `assize logs`, or for compiled-in rules the level debug";
 const PERIOD: Duration = Duration::from_secs(10);
 const LINES_MAX: u32 = 10;
 const TEXT_CHARS_MAX: usize = 500;

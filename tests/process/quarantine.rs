@@ -62,7 +62,8 @@ fn c5_a_follower_that_computes_wrongly_is_named_and_quarantined_and_the_others_g
     wrong.wait_until_said("then rebuild the replica", 1);
     // Where they differ: the event, and what it came to on either side.
     wrong.wait_until_said("replica 2 differs from replica", 1);
-    wrong.wait_until_said("reason 1", 1);
+    crate::faces::ask_until(&wrong, "/v1/status", |status| status.body.contains("reason 1"));
+    assert!(!wrong.said().contains("reason 1"), "S33: the log has neither outcome");
     // C5: whoever asks it is not left waiting. A core that is not told yet closes the connection when it is.
     let address = cluster.sites[WRONG].address();
     let refusal = loop {

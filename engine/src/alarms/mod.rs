@@ -72,6 +72,9 @@ impl Alarms {
         if readings.control.engine >= EngineVersion::V7.0.into() {
             replica.gate.ask_for_proofs();
         }
+        if readings.is_ready() {
+            replica.gate.note_ready();
+        }
         self.gate.look(&replica.gate, bulletin);
         let is_bad = replica.gate.own_fault().is_some();
         if std::mem::replace(&mut self.bad_certificate, is_bad) != is_bad {
