@@ -134,7 +134,7 @@ def f5_a_cluster_with_another_key_has_not_ended_at_its_base(folder):
             stocked(real, 23)
             assert ctl(shop, "backup", "remove", folder / f"archive/{production}")[0] == 11
             code, told = ctl(shop, "restore", folder / f"archive/{rehearsal}", "--data", "other", "--replica", 0)
-            assert code == 0 and f"lacks the later events of {folder}/archive/{production}" in told, told
+            assert code == 11 and f"lacks the later events of {folder}/archive/{production}" in told, told
             lose_disk(shop, restore=f"{folder}/archive/{rehearsal}")
             refusal(shop, "does not open with this key")
         real.ctl("backup", "remove", folder / f"archive/{rehearsal}")

@@ -135,6 +135,17 @@ pub enum Passing {
     Gate(u64),
 }
 
+impl Passing {
+    /// A space that is full has a sign of its own, and so has a member that is not connected. A refused peer may be a
+    /// stranger, whose alarm never ends (U21).
+    pub(crate) fn is_advisory(self) -> bool {
+        matches!(
+            self,
+            Passing::Disk | Passing::Outcomes | Passing::Entities | Passing::Keys | Passing::Peer(_)
+        )
+    }
+}
+
 impl Bulletin {
     /// Nothing yet, of replicas at these hosts.
     #[must_use]
@@ -158,7 +169,9 @@ impl Bulletin {
         self.copy_for_events(&news);
         drop(news);
         for id in gone {
-            [Passing::Peer(id), Passing::Unreached(id)].into_iter().for_each(|about| self.over(about));
+            for about in [Passing::Peer(id), Passing::Unreached(id), Passing::SetBack(id)] {
+                self.over(about);
+            }
         }
     }
 
@@ -244,7 +257,10 @@ impl Bulletin {
             about,
         });
         if news.alarms.len() > ALARMS_MAX {
-            news.alarms.pop_front();
+            // Most alarms are raised once, so one that went would leave the status well (U21).
+            let may_go = |alarm: &Alarm| !alarm.standing || alarm.about.is_some_and(Passing::is_advisory);
+            let oldest: usize = news.alarms.iter().position(may_go).unwrap_or(0);
+            news.alarms.remove(oldest);
         }
     }
 
@@ -375,6 +391,23 @@ mod tests {
         assert_eq!((news.alarms.len(), news.alarms[0].text.as_str()), (ALARMS_MAX, "1"));
         assert_eq!(news.alarms[ALARMS_MAX - 1].text, "quarantined: it differs");
         assert_eq!(news.quarantine.as_deref(), Some("it differs"));
+    }
+
+    #[test]
+    fn u21_later_alarms_push_out_none_that_stands() {
+        let bulletin = Bulletin::new(Vec::new());
+        bulletin.alarm("the access list is refused".to_owned(), Some(Passing::Gate(1)));
+        (0..2 * ALARMS_MAX).for_each(|number| bulletin.alarm(number.to_string(), None));
+        let alarms = bulletin.read().alarms;
+        assert_eq!((alarms.len(), alarms[0].standing), (ALARMS_MAX, true));
+    }
+
+    #[test]
+    fn u21_the_alarms_about_a_member_end_with_its_removal() {
+        let bulletin = Bulletin::new(vec!["a".to_owned(), "b".to_owned()]);
+        bulletin.alarm("its disk was set back".to_owned(), Some(Passing::SetBack(1)));
+        bulletin.set_members([(0, "a".to_owned())].into(), None);
+        assert!(!bulletin.read().alarms[0].standing);
     }
 
     #[test]

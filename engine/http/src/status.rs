@@ -12,7 +12,7 @@ use assize_metrics::{
 use assize_node::access::{Caller, Right};
 use assize_wire::{DomainId, ReplicaId};
 
-use crate::bulletin::{Alarm, News};
+use crate::bulletin::{Alarm, News, Passing};
 use crate::{About, Faces};
 
 /// From what the cores wrote, and what is on the bulletin. It lacks what this caller may not see.
@@ -88,7 +88,7 @@ format!("the list has it at {address}, but it listens on port {port}: unless tha
         quarantine: news.quarantine,
         alarms: news.alarms.into_iter().map(alarm_shown).collect(),
         kafka: news.kafka.map(|kafka| kafka.status()),
-        backup: news.backup.map(|told| BackupStatus { published_slot: readings.outcomes_last(), ..told }),
+        backup: news.backup.map(|told| BackupStatus { published_slot: readings.last_change(), ..told }),
         slots: Slots {
             formed: control.formed,
             accepted: control.accepted,
@@ -132,8 +132,14 @@ fn place_of(log: &str) -> usize {
     }
 }
 
-fn alarm_shown(Alarm { at_ms, text, ended_at_ms, standing, .. }: Alarm) -> assize_api::Alarm {
-    assize_api::Alarm { at_ms, text, ended_at_ms, standing }
+fn alarm_shown(Alarm { at_ms, text, ended_at_ms, standing, about }: Alarm) -> assize_api::Alarm {
+    assize_api::Alarm {
+        at_ms,
+        text,
+        ended_at_ms,
+        standing,
+        advisory: about.is_some_and(Passing::is_advisory),
+    }
 }
 
 fn log_status(numbers: &LogNumbers) -> LogStatus {

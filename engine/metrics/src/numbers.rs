@@ -76,6 +76,10 @@ numbers! {
         checkpoints_failed,
         /// The version of the engine that is in force.
         engine,
+        /// The slot of the last chosen switch of logic, members or parameters since this start; 0 without one.
+        switch_slot,
+        /// The fingerprint of that slot's manifest.
+        switch_manifest,
     }
 }
 

@@ -78,10 +78,12 @@ impl Readings {
         }
     }
 
-    /// The last slot with events that the replica has published.
+    /// The last published slot that a backup needs: it has events or a switch. The checkpoint may hold a switch, too.
     #[must_use]
-    pub fn outcomes_last(&self) -> u64 {
-        self.shards.iter().map(|shard| shard.outcomes_last).max().unwrap_or_default()
+    pub fn last_change(&self) -> u64 {
+        let switch = Some(self.control.switch_slot).filter(|slot| *slot <= self.control.published);
+        let events = self.shards.iter().map(|shard| shard.outcomes_last);
+        events.chain(switch).fold(self.control.checkpoint, u64::max)
     }
 
     /// The highest published stream time that a core knows, in nanoseconds.

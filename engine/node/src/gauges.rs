@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use assize_consensus::Watermarks;
 use assize_shards::Counters;
 use assize_wal::{Log, LogCounters};
+use assize_wire::peer::Chosen;
 use assize_wire::{
     Ballot, EngineVersion, LogicVersions, Members, ReplicaId, ReplicaSet, ShardId, Slot, StreamTime,
 };
@@ -82,6 +83,8 @@ pub struct ControlGauges {
     pub checkpoints_failed: u64,
     /// The version of the engine that is in force.
     pub engine: EngineVersion,
+    /// The last chosen switch of logic, members or parameters since this start (Y18).
+    pub switch: Option<Chosen>,
 }
 
 /// What a log is at.
@@ -188,6 +191,7 @@ impl Core {
             checkpoints_taken: self.out.tally.checkpoints_taken,
             checkpoints_failed: self.out.tally.checkpoints_failed,
             engine: self.admission.logic.engine(),
+            switch: control.told.switch,
         })
     }
 

@@ -1,5 +1,5 @@
 //! Passes on what `assizectl backup follow` writes into the data directory, and tells when the archive lags or is
-//! damaged (Y3, Y10).
+//! damaged (Y3, Y10). It also tells the follower of the last switch (Y18).
 
 use std::fs;
 use std::path::PathBuf;
@@ -7,13 +7,16 @@ use std::time::{Duration, Instant, SystemTime};
 
 use assize_api::BackupStatus;
 use assize_ctl::archive::follow::trouble;
-use assize_ctl::archive::{FOLDER, STATUS_FILE};
+use assize_ctl::archive::{FOLDER, STATUS_FILE, Switch};
 use assize_http::{Bulletin, Passing};
 
+use crate::boot::Replica;
 use crate::config::Config;
 
 pub(super) struct BackupAlarm {
-    path: PathBuf,
+    data: PathBuf,
+    /// The last switch that the follower was told of.
+    noted: Option<Switch>,
     status: BackupStatus,
     /// The file's time, and since when it has had that.
     changed: (Option<SystemTime>, Instant),
@@ -36,7 +39,8 @@ impl BackupAlarm {
             return None;
         }
         Some(BackupAlarm {
-            path: config.data_directory.join(STATUS_FILE),
+            data: config.data_directory.clone(),
+            noted: None,
             status: BackupStatus::default(),
             changed: (None, Instant::now()),
             lacking: None,
@@ -44,11 +48,21 @@ impl BackupAlarm {
         })
     }
 
-    /// `published` is the replica's last slot with events.
+    /// After a failure the next call tries again. Meanwhile the archive lacks that slot, which raises the alarm.
+    pub(super) fn note_switch(&mut self, replica: &Replica) {
+        let control = replica.board.read().control;
+        let cluster = replica.agreed.cluster.to_string();
+        let switch = Switch { cluster, slot: control.switch_slot, manifest: control.switch_manifest };
+        if switch.slot > 0 && self.noted.as_ref() != Some(&switch) && switch.write(&self.data).is_ok() {
+            self.noted = Some(switch);
+        }
+    }
+
+    /// `published` is the replica's last slot that the archive needs.
     pub(super) fn look(&mut self, published: u64, bulletin: &Bulletin) {
-        let modified: Option<SystemTime> = fs::metadata(&self.path).and_then(|file| file.modified()).ok();
-        let read =
-            || serde_json::Deserializer::from_slice(&fs::read(&self.path).ok()?).into_iter().next()?.ok();
+        let path: PathBuf = self.data.join(STATUS_FILE);
+        let modified: Option<SystemTime> = fs::metadata(&path).and_then(|file| file.modified()).ok();
+        let read = || serde_json::Deserializer::from_slice(&fs::read(&path).ok()?).into_iter().next()?.ok();
         if modified != self.changed.0
             && let Some(status) = read()
         {

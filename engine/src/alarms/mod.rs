@@ -55,6 +55,11 @@ impl Alarms {
         self.lanes.follow(config, replica.list.as_deref());
     }
 
+    /// Tells the archive's follower of the last switch. A replica that stops does that once more (Y18).
+    pub(crate) fn note_switch(&mut self, replica: &Replica) {
+        self.backup.iter_mut().for_each(|backup| backup.note_switch(replica));
+    }
+
     pub(crate) fn look(&mut self, replica: &Replica, bulletin: &Bulletin) {
         let readings = replica.board.read();
         let stuck = readings.stuck_core.is_some();
@@ -68,7 +73,8 @@ impl Alarms {
         }
         self.lanes.look(bulletin);
         founders::check_file(&self.file, replica.list.as_deref(), bulletin);
-        self.backup.iter_mut().for_each(|backup| backup.look(readings.outcomes_last(), bulletin));
+        self.backup.iter_mut().for_each(|backup| backup.look(readings.last_change(), bulletin));
+        self.note_switch(replica);
         if readings.control.engine >= EngineVersion::V7.0.into() {
             replica.gate.ask_for_proofs();
         }

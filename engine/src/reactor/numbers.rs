@@ -141,6 +141,8 @@ fn of_control(control: &ControlGauges) -> ControlNumbers {
         checkpoints_taken: control.checkpoints_taken,
         checkpoints_failed: control.checkpoints_failed,
         engine: control.engine.0.into(),
+        switch_slot: control.switch.map_or(0, |switch| switch.slot.0),
+        switch_manifest: control.switch.map_or(0, |switch| assize_node::archive::fingerprint(switch.hash)),
     }
 }
 

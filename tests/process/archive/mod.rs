@@ -44,6 +44,13 @@ fn y10_a_restore_has_the_promised_slot_or_an_alarm_stands() {
 }
 
 #[test]
+fn y10_an_alarm_stands_while_the_first_base_does_not_come() {
+    let _alone = ALONE.lock();
+    let alarm = run::alarm_without_a_base(History::recorded()).unwrap();
+    assert!(alarm.as_ref().is_some_and(|text| text.contains("no base")), "{alarm:?}");
+}
+
+#[test]
 fn y5_pruning_keeps_the_objects_that_a_listing_has_twice() {
     let _alone = ALONE.lock();
     run::run_calmly(History::recorded(), |store| store.lists_twice = true).unwrap();

@@ -91,6 +91,16 @@ pub(super) fn run_calmly(history: &History, disturb: impl FnOnce(&mut State)) ->
     Ok(())
 }
 
+/// The replica's alarm after the follower has sent slots for a round, and no base.
+pub(super) fn alarm_without_a_base(history: &History) -> Result<Option<String>, String> {
+    let mut tally = Tally::default();
+    let mut run = Run::new(history, 0, &mut tally);
+    run.go_to(0);
+    run.start();
+    run.follow(ONE_ROUND, false)?;
+    Ok(trouble(&run.follower().status()))
+}
+
 impl<'a> Run<'a> {
     fn new(history: &'a History, seed: u64, tally: &'a mut Tally) -> Run<'a> {
         let mut rng = Rng::seeded(seed);

@@ -159,6 +159,9 @@ pub struct SubmitCommand {
     /// Send all events without a key as new ones, although this command was interrupted or ended with 11
     #[arg(long, conflicts_with_all = ["run", "retry_rejected"])]
     pub again: bool,
+    /// Take lines of `backup events`. They get today's time, so their outcomes may change; `restore --without` keeps those
+    #[arg(long)]
+    pub resend: bool,
     /// The idempotency key of an event that is given alone and has none
     #[arg(long, value_name = "TEXT")]
     pub key: Option<String>,
@@ -518,7 +521,7 @@ pub enum Backup {
     Verify(BackupVerify),
     /// Delete the archive URL/ID of a cluster that a later one has replaced
     Remove(BackupList),
-    /// Print the events that were applied after a time or a slot, as a file for `submit`
+    /// Print the events that were applied after a time or a slot, as a file for `restore --without`
     Events(BackupEvents),
 }
 
@@ -586,7 +589,7 @@ pub struct BackupEvents {
     /// If slots are lost, or end before --to, print the events before them and succeed
     #[arg(long)]
     pub allow_loss: bool,
-    /// Also list those of Kafka and other ordered sources. Such lines are for `restore --without`, not for `submit`
+    /// Also list those of Kafka and other ordered sources.
     #[arg(long)]
     pub ordered: bool,
     /// List the rejected events in place of the applied ones. `restore --without` then drops their notes and their keys
@@ -634,6 +637,9 @@ pub struct RestoreCommand {
     /// If slots are lost, or end before --to, restore the last one before them and succeed
     #[arg(long)]
     pub allow_loss: bool,
+    /// Give up the later events of these clusters, which the archive's place also has
+    #[arg(long, value_name = "HEX,...", value_parser = cluster_id, value_delimiter = ',')]
+    pub instead_of: Vec<u128>,
     /// Undo the events of this file, which are lines of `backup events`. All others keep their times and their keys
     #[arg(long, value_name = "FILE")]
     pub without: Option<PathBuf>,
@@ -661,6 +667,7 @@ impl RestoreCommand {
             shards: None,
             to: None,
             allow_loss: false,
+            instead_of: Vec::new(),
             without: None,
             corrected: None,
             memory: 256 << 20,

@@ -155,6 +155,9 @@ pub struct Alarm {
     /// It holds now, and will say when it is over.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub standing: bool,
+    /// It only warns: a space fills up, or a caller was refused as a peer. `assizectl status` does not fail for it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub advisory: bool,
 }
 
 /// What `assize-kafka` has reported.
@@ -187,7 +190,7 @@ pub struct BackupStatus {
     pub gap_through: Option<u64>,
     /// Why its last attempt failed; else `null`.
     pub last_error: Option<String>,
-    /// The last slot with events that this replica has published. The replica says this itself, so it is never old.
+    /// The last slot with a change that this replica has published. The replica says this itself, so it is never old.
     pub published_slot: u64,
     /// The newest slot that can be restored, as the follower has read it back; `null` if it knows of none.
     pub restorable_slot: Option<u64>,

@@ -7,12 +7,24 @@ use alloc::vec::Vec;
 
 use assize_shards::StripeBytes;
 use assize_wire::manifest::{Manifest, Ordered};
-use assize_wire::{Hash, ShardId};
+use assize_wire::{Hash, ShardId, Slot};
 
 pub use assize_consensus::LogTip;
 pub use reader::{ChosenReader, outcome_tail};
 
 use crate::ReplayedSlot;
+
+/// Whether the archive needs this slot although no event may follow it (Y18). Slot 1 only begins an empty cluster.
+#[must_use]
+pub fn is_switch(manifest: &Manifest) -> bool {
+    !manifest.controls.is_empty() && manifest.slot > Slot(1)
+}
+
+/// The first bytes of a manifest's hash, as one number that another thread can read.
+#[must_use]
+pub fn fingerprint(manifest: Hash) -> u64 {
+    u64::from_le_bytes(core::array::from_fn(|at| manifest.0[at]))
+}
 
 /// Appends the length of the manifest in four bytes and the manifest. For each stripe follow the digest of its
 /// outcomes, or zeros, and its bytes.

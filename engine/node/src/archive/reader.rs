@@ -1,7 +1,8 @@
 //! Finds the chosen slots in logs that a replica is writing. It asks the replica nothing.
 //!
 //! A log also has accepts that were never chosen. So a slot counts only if it chains to the one before it, and if it or
-//! a later one of that chain has a proof: published outcomes, an accept that calls it chosen, or the checkpoint.
+//! a later one of that chain has a proof: published outcomes, an accept that calls it chosen, the checkpoint, or the
+//! replica's note of its last switch.
 //!
 //! Invariants:
 //! 1. Each place lies in a log that has a tail, and is filed under what its header says.
@@ -44,9 +45,16 @@ pub struct ChosenReader {
     chunks: BTreeMap<(ShardId, Slot), Place>,
     published: BTreeMap<(Slot, ShardId), (StreamTime, u32, Hash)>,
     has_forked: bool,
+    /// The fingerprint of a manifest that the replica knows to be chosen.
+    switch: Option<u64>,
 }
 
 impl ChosenReader {
+    /// The replica has noted that the manifest with this fingerprint is chosen (Y18).
+    pub fn handle_switch(&mut self, fingerprint: u64) {
+        self.switch = Some(fingerprint);
+    }
+
     /// The chosen slots after `tip` that are here by now, up to about so many bytes and exactly so many slots.
     ///
     /// # Errors
@@ -133,7 +141,8 @@ impl ChosenReader {
         archived: Slot,
     ) -> Result<(), DeviceError> {
         if self.incarnation != Some(superblock.incarnation) {
-            *self = ChosenReader { incarnation: Some(superblock.incarnation), ..ChosenReader::default() };
+            let incarnation = Some(superblock.incarnation);
+            *self = ChosenReader { incarnation, switch: self.switch, ..ChosenReader::default() };
         }
         self.archived = archived;
         self.accepts = self.accepts.split_off(&archived.next());
@@ -244,7 +253,8 @@ impl ChosenReader {
             stripes.push((shard, bytes));
         }
         // Outcomes below a checkpoint may be a peer's, and then say nothing of what was accepted here.
-        let is_proven: bool = checkpoint.map_or(!digests.is_empty(), |at| at.manifest == hash);
+        let is_proven: bool = checkpoint.map_or(!digests.is_empty(), |at| at.manifest == hash)
+            || self.switch == Some(super::fingerprint(hash));
         let proves: Slot = if is_proven { slot } else { chosen.min(slot) };
         Ok(Some((ReplayedSlot { ordered: Ordered { manifest, hash }, stripes, digests }, proves)))
     }

@@ -23,6 +23,8 @@ use crate::standing::{Now, Standing};
 pub(crate) struct Told {
     /// The slot up to which cores were told of choices.
     pub(super) chosen: Chosen,
+    /// The last of those since this start that the archive needs without an event (Y18).
+    pub(crate) switch: Option<Chosen>,
     /// The published slot, to the boot thread and to watchers.
     pub(super) published: Slot,
     /// That there is room for more slots.
@@ -49,6 +51,7 @@ impl Told {
     pub(super) fn through(tip: Chosen) -> Told {
         Told {
             chosen: tip,
+            switch: None,
             published: tip.slot,
             open: false,
             lead: Ballot::NONE,
@@ -110,6 +113,9 @@ impl Control {
             };
             assert_eq!(ordered.manifest.slot, next, "slots are told chosen in order");
             self.told.chosen = Chosen { slot: next, hash: ordered.hash };
+            if crate::archive::is_switch(&ordered.manifest) {
+                self.told.switch = Some(self.told.chosen);
+            }
             let Manifest { time, checkpoint: flagged, .. } = ordered.manifest;
             let missing = self.logic.handle_chosen(&ordered.manifest);
             if self.replay.brings(next) {

@@ -51,6 +51,9 @@ pub struct Base {
     pub(crate) parent: Option<Parent>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) heals: Option<Healing>,
+    /// It has all slots of the objects of `slots/` through this one, so a restore does without their former key (Y19).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replaces: Option<u64>,
     files: Vec<Stored>,
 }
 
@@ -100,7 +103,8 @@ impl Base {
 
     /// Where the slots that follow it begin.
     pub(crate) fn start(&self) -> Start {
-        let replaced = Slot(self.heals.as_ref().map_or(0, |healing| healing.last_object));
+        let healed: Option<u64> = self.heals.as_ref().map(|healing| healing.last_object);
+        let replaced = Slot(healed.max(self.replaces).unwrap_or(0));
         Start { slot: Slot(self.catalog.chosen()), replaced }
     }
 
@@ -142,6 +146,7 @@ pub(super) struct Draft<'a> {
     pub(super) catalog: Catalog,
     pub(super) parent: Option<Parent>,
     pub(super) heals: Option<Healing>,
+    pub(super) replaces: Option<u64>,
 }
 
 /// Sends a base. Its own object comes last, and each of its pieces was read back before that (Y9).
@@ -150,7 +155,7 @@ pub(super) fn upload(
     draft: Draft<'_>,
     go_on: &dyn Fn() -> Result<(), Ended>,
 ) -> Result<Name, Ended> {
-    let Draft { folder, catalog, parent, heals } = draft;
+    let Draft { folder, catalog, parent, heals, replaces } = draft;
     let name = Name { slot: Slot(catalog.chosen()), taken_ns: catalog.taken_at_ns };
     let failed = |error: io::Error| Ended::Io(format!("reading {}", folder.display()), error);
     let newest: Option<Name> = of(archive)?.pop();
@@ -163,6 +168,7 @@ pub(super) fn upload(
         // A replica that joined later does not know it.
         parent: parent.or(before.and_then(|before| before.parent)),
         heals,
+        replaces,
         files: Vec::new(),
     };
     for path in files_in(folder, Path::new("")).map_err(failed)? {

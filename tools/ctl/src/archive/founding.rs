@@ -125,6 +125,7 @@ pub fn restore(
         to: like.map(|(_, slot)| Point::Slot(slot)).or(to),
         // A line that allowed any loss would allow the next one, too. `restore_to` names the slot instead.
         allow_loss: false,
+        instead_of: cluster.restore_instead_of.iter().filter_map(|id| Some(cluster_id(id)?.0)).collect(),
         without: cluster.restore_without.clone(),
         corrected: cluster.restore_corrected.clone(),
         // The replica takes as much afterwards.

@@ -59,6 +59,11 @@ pub(super) fn record(archive: &Archive) -> Result<(), Ended> {
     archive.bucket.create(&Record { number, fingerprint }.path(), [CONTENTS.to_vec()]).map(drop)
 }
 
+/// Whether the key that seals is the archive's. Another follower may have named another one since.
+pub(super) fn is_recorded(archive: &Archive) -> Result<bool, Ended> {
+    Ok(newest(archive)?.is_some_and(|newest| newest.fingerprint == fingerprint(&archive.keys[0])))
+}
+
 /// Deletes all records but the last.
 pub(super) fn delete_former(archive: &Archive) -> Result<(), Ended> {
     let mut former = records(archive)?;

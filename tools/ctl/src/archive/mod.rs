@@ -1,4 +1,4 @@
-//! Continuous backups (Y1 to Y16). `engine/docs/internals/archive.md` has the objects and the reasons.
+//! Continuous backups (Y1 to Y19). `engine/docs/internals/archive.md` has the objects and the reasons.
 //!
 //! | file | is |
 //! |---|---|
@@ -10,6 +10,7 @@
 //! | `follow/` | `backup follow` |
 //! | `survey.rs`, `list.rs` | what an archive has and lacks, and `backup list` |
 //! | `clusters.rs`, `remove.rs` | the clusters of one place, and `backup remove` |
+//! | `switch.rs` | the replica's note of its last switch |
 //! | `founding.rs` | what an empty replica asks of it |
 
 mod adapter;
@@ -28,13 +29,13 @@ mod remove;
 pub mod slots;
 mod stores;
 pub(crate) mod survey;
+mod switch;
 mod transport;
 
 use std::path::Path;
 
 use assize_node::Secret;
 use assize_tls::sealed;
-use assize_tools::aside;
 use assize_wire::{ClusterId, Slot};
 
 pub use bucket::{Bucket, Fetched, Listed, Payload, Store, StoreError};
@@ -42,8 +43,10 @@ pub use clock::Clock;
 pub(crate) use follow::follow;
 pub(crate) use list::{each, list, losses};
 pub(crate) use remove::remove;
+pub use switch::Switch;
 
 pub use crate::backup::restore_archive;
+use crate::cli::RestoreCommand;
 use crate::exit::Ended;
 
 /// What `backup follow` keeps in the data directory.
@@ -136,18 +139,31 @@ impl Archive {
         found.into_iter().map(|cluster| Archive::open(&root, cluster, key_file)).collect()
     }
 
-    /// Says which other clusters of its place have later events. An operator may have named this one by mistake.
-    pub(crate) fn warn_of_later_clusters(&self, key_file: &Path) -> Result<(), Ended> {
-        let all: Vec<Archive> = Archive::all(Path::new(Place::parse(self.place()).root), key_file)?;
+    /// Refuses a restore that would give up the later events of a cluster in its place without naming that one (F5).
+    pub(crate) fn check_later_clusters(&self, command: &RestoreCommand) -> Result<(), Ended> {
+        // The first replica has decided, and the new cluster may be in the archive already.
+        if command.cluster.is_some() && command.replica > 0 {
+            return Ok(());
+        }
+        let all: Vec<Archive> =
+            Archive::all(Path::new(Place::parse(self.place()).root), &command.key.key_file)?;
         if all.len() < 2 {
             return Ok(());
         }
         let lives = clusters::lives(&all)?;
         let Some(own) = lives.iter().find(|life| life.cluster == self.cluster) else { return Ok(()) };
-        for rival in clusters::rivals(&lives, own) {
-            aside::say(format_args!("assizectl: warning: this restore lacks the later events of {rival}"));
+        let rivals = clusters::rivals(&lives, own);
+        if rivals.iter().all(|rival| command.instead_of.contains(&rival.cluster.0)) {
+            return Ok(());
         }
-        Ok(())
+        let ids: Vec<String> = rivals.iter().map(|rival| rival.cluster.to_string()).collect();
+        let lives: Vec<String> = rivals.iter().map(ToString::to_string).collect();
+        Err(Ended::No(format!(
+            "this restore lacks the later events of {}. Restore that cluster, or give its events up on purpose with \
+             --instead-of {}. In a configuration that is [cluster] restore_instead_of",
+            lives.join(" and of "),
+            ids.join(",")
+        )))
     }
 
     pub(crate) fn place(&self) -> &str {
@@ -156,6 +172,11 @@ impl Archive {
 
     fn patient(&self) -> Archive {
         Archive { bucket: self.bucket.patient(), ..self.clone() }
+    }
+
+    /// The same as somebody sees it who has retired the former keys. None if there are none.
+    fn without_former_keys(&self) -> Option<Archive> {
+        (self.keys.len() > 1).then(|| Archive { keys: self.keys[..1].to_vec(), ..self.clone() })
     }
 
     fn seal(&self, name: &str, bytes: Vec<u8>) -> Vec<u8> {

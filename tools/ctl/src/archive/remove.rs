@@ -65,8 +65,9 @@ fn delete_all(archive: &Archive, life: &Life, successor: &Life) -> Result<usize,
     Ok(objects)
 }
 
+/// It reads every byte that such a restore needs: the cluster that goes may be the only other copy.
 fn can_be_restored(archive: &Archive) -> Result<bool, Ended> {
-    match Survey::take(archive, Scope::Presence) {
+    match Survey::take(archive, Scope::Newest) {
         Ok(survey) => Ok(survey.reaches_end),
         // It has another key.
         Err(Ended::Archive(_)) => Ok(false),

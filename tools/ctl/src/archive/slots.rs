@@ -178,6 +178,8 @@ pub(crate) struct Object {
     pub(super) stamp: String,
     /// How many were fetched.
     pub(super) bytes: u64,
+    /// Whether it opens only with a former key.
+    pub(super) has_former_key: bool,
 }
 
 pub(crate) fn read(archive: &Archive, first: Slot, depth: Depth) -> Result<Object, Ended> {
@@ -192,7 +194,13 @@ pub(crate) fn read(archive: &Archive, first: Slot, depth: Depth) -> Result<Objec
 
 fn read_once(archive: &Archive, first: Slot, depth: Depth) -> Result<Object, Ended> {
     let name = name(first);
-    let mut object = Object { state: State::Missing, body: Body::default(), stamp: String::new(), bytes: 0 };
+    let mut object = Object {
+        state: State::Missing,
+        body: Body::default(),
+        stamp: String::new(),
+        bytes: 0,
+        has_former_key: false,
+    };
     let Some(Fetched { bytes, stamp }) =
         archive.bucket.get(&name, (depth == Depth::Head).then_some(HEAD_BYTES))?
     else {
@@ -202,9 +210,11 @@ fn read_once(archive: &Archive, first: Slot, depth: Depth) -> Result<Object, End
     object.bytes = bytes.len() as u64;
     let spoiled = |head: Option<Head>, how: &str| State::Spoiled { head, why: archive.about(&name, how) };
     let (sealed_head, sealed_body) = bytes.split_at(HEAD_BYTES.min(bytes.len()));
-    let Some(head) = archive.unseal(&format!("{name} (its head)"), sealed_head) else {
+    let open_head = |archive: &Archive| archive.unseal(&format!("{name} (its head)"), sealed_head);
+    let Some(head) = open_head(archive) else {
         return Ok(Object { state: spoiled(None, DOES_NOT_OPEN), ..object });
     };
+    object.has_former_key = archive.without_former_keys().is_some_and(|newer| open_head(&newer).is_none());
     let Some(head) = Head::parse(&head).filter(|head| head.tip.slot >= first) else {
         return Err(Ended::Archive(archive.about(&name, NEEDS_NEWER_PROGRAM)));
     };

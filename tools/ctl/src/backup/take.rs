@@ -9,6 +9,7 @@ use assize_device::ReadOnlyDirectory;
 use assize_device::directory::PINNED_FOLDER;
 use assize_domain::DomainRegistry;
 use assize_node::agreed::Agreed;
+use assize_node::archive::fingerprint;
 use assize_tools::aside;
 use assize_wal::{Recovered, Superblock};
 use serde_json::json;
@@ -19,6 +20,7 @@ use super::made::{Made, is_refused};
 use super::progress::{Doing, Progress, mib};
 use super::signals::Signals;
 use super::{BackupError, Backups, INCOMPLETE, make_folder, remove_folder, sync_directory};
+use crate::archive::Switch;
 use crate::cli;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
@@ -145,6 +147,12 @@ pub(crate) fn take_by_links(
         copy((&ReadOnlyDirectory::unlocked(data), true), into, &own, signals, &mut |_| Ok(()))?;
     // The archive's slots go on from its last one, so that must be chosen.
     recovered.may_be_only_copy = false;
+    if let Some(switch) = Switch::read(data, backup.superblock.cluster)
+        && let Some(slot) =
+            recovered.accepted.iter().find(|slot| fingerprint(slot.manifest) == switch.manifest)
+    {
+        recovered.chosen = recovered.chosen.max(slot.slot);
+    }
     recovered.accepted_through = known_chosen(&recovered, &backup.agreed);
     evaluate(&backup, &recovered, &copied, domains, &mut |_, _| signals.check())
 }

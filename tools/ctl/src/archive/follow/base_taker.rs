@@ -1,4 +1,5 @@
-//! Takes a base when the last one is old, and when the scrub has found damage (Y10). Then it prunes.
+//! Takes a base when the last one is old, when the scrub has found damage (Y10), and after a new key (Y19). Then it
+//! prunes.
 //!
 //! Invariants:
 //! * there is no pause before the first healing. After it the pause lies between 2 seconds and 5 minutes;
@@ -22,7 +23,7 @@ use crate::exit::Ended;
 pub(super) struct BaseTaker {
     domains: Arc<DomainRegistry>,
     claims: Claims,
-    /// Since when no restore of the newest slot has been possible.
+    /// Since when no restore of the newest slot has been possible, or only one with a former key.
     in_need_since: Option<Instant>,
     /// The last base that was taken in need.
     last_healing: Option<Instant>,
@@ -42,8 +43,10 @@ impl Task for BaseTaker {
         if head == Head::NONE && finding.damage.is_none() || news.is_foreign {
             return Ok(LOOKED_EVERY);
         }
+        // Only a base that has all slots makes the former key needless.
+        let replaces_key = finding.needs_former_key && !is_stopping && news.published >= finding.last_tip();
         drop(news);
-        let is_due = match self.is_needed_now(follower, head, &finding) {
+        let is_due = match self.is_needed_now(follower, head, &finding, replaces_key) {
             Some(is_due) => is_due,
             None => !is_stopping && head.writer == follower.replica && is_old(follower, head, &finding),
         };
@@ -63,7 +66,7 @@ impl Task for BaseTaker {
         let sent: Name = sent?;
         aside::say(format_args!("{}/{} is whole", follower.archive.place(), sent.path()));
         follower.news().wants_check = true;
-        if finding.damage.is_some() {
+        if finding.damage.is_some() || replaces_key {
             self.note_healing(follower.now());
         }
         // One wrong clock must not end the history, so the cluster's time has to agree.
@@ -96,9 +99,15 @@ impl BaseTaker {
         }
     }
 
-    /// None if the newest slot can be restored. Else whether this follower takes the base now.
-    fn is_needed_now(&mut self, follower: &Follower, head: Head, finding: &Finding) -> Option<bool> {
-        if finding.base.is_some() && finding.damage.is_none() {
+    /// None if the newest slot can be restored as it should. Else whether this follower takes the base now.
+    fn is_needed_now(
+        &mut self,
+        follower: &Follower,
+        head: Head,
+        finding: &Finding,
+        replaces_key: bool,
+    ) -> Option<bool> {
+        if finding.base.is_some() && finding.damage.is_none() && !replaces_key {
             self.in_need_since = None;
             return None;
         }
@@ -135,7 +144,9 @@ impl BaseTaker {
             .damage
             .as_ref()
             .map(|damage| Healing { damage: damage.what.clone(), last_object: finding.last_object.0 });
+        let has_all_slots = catalog.chosen() >= finding.last_tip().0;
         let draft = Draft {
+            replaces: (finding.needs_former_key && has_all_slots).then_some(finding.last_object.0),
             folder: &folder,
             catalog,
             parent: founding::parent(&follower.data, archive.cluster),

@@ -69,6 +69,8 @@ pub(super) struct News {
     /// From the scrub: its last check.
     pub(super) finding: Option<Finding>,
     pub(super) damages: u64,
+    /// From the scrub: since when the archive has had slots and no base.
+    pub(super) lacks_base_since: Option<Instant>,
     /// From the base taker: there is a new base, so the scrub shall not wait.
     pub(super) wants_check: bool,
     pub(super) prune_error: Option<String>,
@@ -153,6 +155,8 @@ impl Follower {
         let Head { tip, whole_after, writer } = news.head.unwrap_or(Head::NONE);
         let finding: Option<&Finding> = news.finding.as_ref().filter(|_| !news.is_foreign);
         let base: Option<Slot> = finding.and_then(Finding::whole_base);
+        let is_overdue = |since: &Instant| self.now() - *since > Duration::from_millis(BEHIND_MS_MAX);
+        let no_base = news.lacks_base_since.filter(is_overdue).map(|_| NO_BASE.to_owned());
         BackupStatus {
             silent: false,
             slot: tip.slot.0,
@@ -160,7 +164,7 @@ impl Follower {
             writes: news.head.is_some() && writer == self.replica,
             base_slot: base.map(|slot| slot.0),
             gap_through: (whole_after > base.unwrap_or_default()).then_some(whole_after.0),
-            last_error: news.errors.values().next_back().cloned(),
+            last_error: news.errors.values().next_back().cloned().or(no_base),
             published_slot: 0,
             restorable_slot: finding.and_then(|finding| finding.restorable).map(|slot| slot.0),
             proven_at_ms: finding.filter(|_| base.is_some()).map(|finding| finding.began_ns / 1_000_000),
@@ -228,6 +232,7 @@ fn brief(text: &str) -> String {
     format!("{head} ... {tail}")
 }
 
+const NO_BASE: &str = "it has no base yet, so nothing can be restored";
 /// Three errors must fit the one block of the status file.
 const BRIEF_HEAD_BYTES: usize = 200;
 /// Amazon's answer has a sentence and two long ids behind its code.

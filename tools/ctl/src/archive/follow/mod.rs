@@ -86,7 +86,7 @@ pub(crate) fn follow(config: &Path, domains: &Arc<DomainRegistry>) -> Result<Exi
 /// Succeeds only if the archive can be restored through the replica's last events (Y13). Its threads may hang in a
 /// call of the bucket, so it waits for none of them.
 fn finish(follower: &Follower) -> Result<Exit, Ended> {
-    let last: Slot = watch::last_accepted_events(follower)?;
+    let last: Slot = watch::last_accepted_change(follower)?;
     follower.news().stops_at = Some(last);
     let is_settled = || last == Slot::ZERO || follower.news().is_settled;
     wait_until(is_settled, LAST_SLOTS_WITHIN);

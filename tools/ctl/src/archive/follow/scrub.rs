@@ -23,7 +23,7 @@ use super::{Follower, LOOKED_EVERY, Task};
 use crate::archive::bases::{self, Base, Name};
 use crate::archive::chain::{Chain, Start, Step};
 use crate::archive::slots::{self, Depth, Head, State};
-use crate::archive::{Fault, keys, marks};
+use crate::archive::{Archive, Fault, keys, marks};
 use crate::exit::Ended;
 
 /// The result of a check, and of the objects that were read since.
@@ -40,6 +40,8 @@ pub(super) struct Finding {
     pub(super) last_object: Slot,
     /// When the check began, since the Unix epoch.
     pub(super) began_ns: u64,
+    /// Whether a restore of the newest slot needs a key that was replaced (Y19).
+    pub(super) needs_former_key: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -53,6 +55,11 @@ impl Finding {
     /// The last slot of the newest base, if that is whole.
     pub(super) fn whole_base(&self) -> Option<Slot> {
         self.restorable.and(self.base).map(|base| base.slot)
+    }
+
+    /// The last slot of the objects that the check has followed.
+    pub(super) fn last_tip(&self) -> Slot {
+        self.last_head.map_or(Slot::ZERO, |head| head.tip.slot)
     }
 
     #[track_caller]
@@ -84,6 +91,8 @@ struct Opened {
     bytes: u64,
     /// Of an object of slots.
     head: Option<Head>,
+    /// Of such an object, too. A piece has the key of its base.
+    has_former_key: bool,
     /// The last check that needed it.
     check: u64,
 }
@@ -163,6 +172,7 @@ impl Scrub {
             last_head: None,
             last_object: Slot::ZERO,
             began_ns: follower.wall_ns(),
+            needs_former_key: false,
         };
         match self.examine(follower, head, &mut finding) {
             Ok(()) => {}
@@ -174,6 +184,8 @@ impl Scrub {
                 finding.damage = Some(Damage { what, since: follower.now() });
             }
         }
+        // Two followers that disagree on the order of their keys must not replace each other's bases for ever.
+        finding.needs_former_key = finding.needs_former_key && keys::is_recorded(&follower.archive)?;
         self.opened.retain(|_, opened| opened.check == self.checks);
         let is_whole = finding.restorable.is_some() && finding.damage.is_none();
         let last_tip: Slot = finding.last_head.map_or(head.tip.slot, |last| last.tip.slot.max(head.tip.slot));
@@ -208,7 +220,9 @@ impl Scrub {
         let listed: BTreeMap<Slot, String> = slots::listed(archive, base_slot.next())?;
         let firsts: Vec<Slot> = listed.keys().copied().collect();
         finding.last_object = firsts.last().copied().unwrap_or_default();
-        let mut chain = Chain::new(start?, &firsts, known);
+        let start: Start = start?;
+        finding.needs_former_key = has_former_key(archive, newest)?;
+        let mut chain = Chain::new(start, &firsts, known);
         loop {
             finding.restorable = Some(chain.end());
             let first: Slot = match chain.step() {
@@ -225,6 +239,8 @@ impl Scrub {
                     }
                 };
             finding.last_head = state.head().or(finding.last_head);
+            finding.needs_former_key |= first > start.replaced
+                && self.opened.get(&slots::name(first)).is_some_and(|opened| opened.has_former_key);
             chain.take(&state);
             if Some(chain.end()) > finding.restorable {
                 self.assert_opened(first, chain.end());
@@ -258,7 +274,13 @@ impl Scrub {
             let stamp = stamps.get(piece).cloned().unwrap_or(fetched.stamp);
             self.opened.insert(
                 path,
-                Opened { stamp, bytes: fetched.bytes.len() as u64, head: None, check: self.checks },
+                Opened {
+                    stamp,
+                    bytes: fetched.bytes.len() as u64,
+                    head: None,
+                    has_former_key: false,
+                    check: self.checks,
+                },
             );
         }
         Ok(base.start())
@@ -283,7 +305,13 @@ impl Scrub {
         let object = slots::read(&follower.archive, first, Depth::Seal)?;
         if let State::Whole(head) = object.state {
             let stamp = listed_stamp.cloned().unwrap_or(object.stamp);
-            let opened = Opened { stamp, bytes: object.bytes, head: Some(head), check: self.checks };
+            let opened = Opened {
+                stamp,
+                bytes: object.bytes,
+                head: Some(head),
+                has_former_key: object.has_former_key,
+                check: self.checks,
+            };
             self.opened.insert(slots::name(first), opened);
         }
         Ok(object.state)
@@ -315,7 +343,7 @@ impl Scrub {
     }
 
     fn publish(&mut self, follower: &Follower, mut finding: Finding) {
-        self.known = self.known.max(finding.last_head.map_or(Slot::ZERO, |head| head.tip.slot));
+        self.known = self.known.max(finding.last_tip());
         let mut news = follower.news();
         let before: Option<Damage> = news.finding.take().and_then(|before| before.damage);
         match (before, &mut finding.damage) {
@@ -330,6 +358,8 @@ impl Scrub {
             (Some(_), None) => aside::say("the archive can be restored again"),
             (None, None) => {}
         }
+        let lacks_base = finding.base.is_none() && news.head.is_some_and(|head| head != Head::NONE);
+        news.lacks_base_since = lacks_base.then(|| news.lacks_base_since.unwrap_or(follower.now()));
         news.finding = Some(finding);
     }
 
@@ -354,6 +384,15 @@ impl Scrub {
         let bytes: u64 = self.opened.values().map(|opened| opened.bytes).sum();
         let cheap = Duration::from_secs(self.opened.len() as u64 + bytes / CHEAP_BYTES_A_SECOND);
         cheap.min(Duration::from_nanos(follower.section.scrub_every))
+    }
+}
+
+/// Of a base that has opened.
+fn has_former_key(archive: &Archive, base: Name) -> Result<bool, Fault> {
+    match archive.without_former_keys().map(|newer| Base::read(&newer, base)) {
+        None | Some(Ok(_)) => Ok(false),
+        Some(Err(Fault::Damaged(_))) => Ok(true),
+        Some(Err(failed)) => Err(failed),
     }
 }
 

@@ -12,7 +12,7 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use assize_node::LogIds;
-use assize_node::archive::outcome_tail;
+use assize_node::archive::{is_switch, outcome_tail};
 use assize_wal::enclosed::Enclosed;
 use assize_wal::header::RecordHeader;
 use assize_wal::tail::Tail;
@@ -22,8 +22,8 @@ use assize_wire::{Incarnation, LogId, Slot, StreamTime};
 
 use super::pins::Pins;
 use super::{Follower, LOOKED_EVERY, Task};
-use crate::archive::STATUS_FILE;
 use crate::archive::slots::Head;
+use crate::archive::{STATUS_FILE, Switch};
 use crate::backup::private;
 use crate::exit::Ended;
 
@@ -98,6 +98,9 @@ impl Watch {
         let archived = follower.news().head.unwrap_or(Head::NONE).tip;
         self.pins.tend(&superblock, archived.slot, follower.section.pinned_bytes_max)?;
         self.read_outcomes(&superblock)?;
+        if let Some(switch) = Switch::read(&follower.data, superblock.cluster) {
+            self.published.slot = self.published.slot.max(Slot(switch.slot));
+        }
 
         let mut news = follower.news();
         let wanted: Slot = self.published.slot.max(news.stops_at.unwrap_or_default());
@@ -149,9 +152,9 @@ fn report(follower: &Follower) -> Result<(), Ended> {
     written.map_err(|error| Ended::Io(format!("writing {}", path.display()), error))
 }
 
-/// The last slot with events that the replica has accepted, or else its checkpoint's. Its outcomes reach the disk later
-/// than its callers, and never if it is killed, so they do not tell what was answered.
-pub(super) fn last_accepted_events(follower: &Follower) -> Result<Slot, Ended> {
+/// The last slot with events or a switch that the replica has accepted, or else its checkpoint's. Its outcomes reach
+/// the disk later than its callers, and never if it is killed, so they do not tell what was answered.
+pub(super) fn last_accepted_change(follower: &Follower) -> Result<Slot, Ended> {
     let superblock = follower.superblock()?;
     let Superblock { cluster, record_key, replica, segment_bytes, .. } = superblock;
     let mut disk = Pins::of(&follower.data);
@@ -168,10 +171,10 @@ pub(super) fn last_accepted_events(follower: &Follower) -> Result<Slot, Ended> {
                 accepts.pop_first();
             }
         }
-        // If none of those that were kept has events, the one before them may.
+        // If none of those that were kept has a change, the one before them may.
         let mut found = accepts.keys().next().filter(|_| accepts.len() == ACCEPTS_KEPT).copied();
         for (slot, header) in accepts.iter().rev() {
-            if tail.read(&mut disk, header)?.as_ref().is_some_and(has_events) {
+            if tail.read(&mut disk, header)?.as_ref().is_some_and(has_change) {
                 found = Some(*slot);
                 break;
             }
@@ -181,11 +184,11 @@ pub(super) fn last_accepted_events(follower: &Follower) -> Result<Slot, Ended> {
     Ok(last)
 }
 
-fn has_events(record: &ReadRecord) -> bool {
+fn has_change(record: &ReadRecord) -> bool {
     let payload = record.buffer.payload();
     let enclosed = record.header.encloses().then(|| Enclosed::parse(payload)).flatten();
     let accept = Accept::parse(enclosed.as_ref().map_or(payload, |all| all.accept));
-    accept.is_ok_and(|accept| !accept.manifest.stripes.is_empty())
+    accept.is_ok_and(|accept| !accept.manifest.stripes.is_empty() || is_switch(&accept.manifest))
 }
 
 const ACCEPTS_KEPT: usize = 4096;

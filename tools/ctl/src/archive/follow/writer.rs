@@ -17,7 +17,7 @@ use assize_wire::Slot;
 use super::pins::Pins;
 use super::{Follower, Task};
 use crate::archive::slots::{self, Body, Depth, End, Head, SLOTS_MAX, State};
-use crate::archive::{Archive, bases, bucket, keys};
+use crate::archive::{Archive, Switch, bases, bucket, keys};
 use crate::exit::Ended;
 
 pub(super) struct Writer {
@@ -180,6 +180,9 @@ impl Writer {
             end.slot
         );
         self.passed = end.slot;
+        if let Some(switch) = Switch::read(&follower.data, superblock.cluster) {
+            self.reader.handle_switch(switch.manifest);
+        }
         let slots =
             self.reader.read(&mut Pins::of(&follower.data), superblock, end, (BYTES_MAX, SLOTS_MAX))?;
         // The reader goes by the headers of records. What their manifests say comes from the disk unchecked.
