@@ -164,7 +164,7 @@ def y20_a_key_that_was_used_again_and_a_switch_of_logic_stay(folder):
         shop.kill(0)
         save(shop, "again.ndjson", lines[1:3])
         restore(shop, "--to", before)
-        ended = ctl(shop, "submit", "again.ndjson", "--http", shop.addresses("http"))
+        ended = ctl(shop, "submit", "again.ndjson", "--resend", "--http", shop.addresses("http"))
         assert ended.returncode == 11 and "an earlier line has used its key" in ended.stdout.splitlines()[1], ended
 
 
@@ -325,7 +325,7 @@ def y22_submit_names_what_comes_out_differently(folder):
 
         def submit(lines, *options):
             save(shop, "again.ndjson", lines)
-            return ctl(shop, "submit", "again.ndjson", "--http", shop.addresses("http"), *options)
+            return ctl(shop, "submit", "again.ndjson", "--resend", "--http", shop.addresses("http"), *options)
 
         for _ in range(2):
             ended = submit(lines, "--json")

@@ -130,6 +130,13 @@ fn replay(command: &ReplayCommand, domains: &DomainRegistry) -> Result<ExitCode,
     if let Some(lack) = report.run.lack_of_keys() {
         return Err(Failed(lack, 11));
     }
+    if report.failed > 0 {
+        let why = format!(
+            "{} events were neither applied nor rejected, and their lines expect nothing else",
+            report.failed
+        );
+        return Err(Failed(why, 11));
+    }
     Ok(if report.unexpected == 0 { ExitCode::SUCCESS } else { ExitCode::from(11) })
 }
 

@@ -10,8 +10,8 @@ use crate::cli;
 use crate::exit::{Ended, Exit};
 use crate::print::{Printer, Table};
 
-/// Tells what backups there are: also what is not one yet, and what is not one any more. With such a one it ends with
-/// [`Exit::DataDirectory`], after all that it knows.
+/// Tells what backups there are: also what is not one yet, and what is not one any more. With such a one, or
+/// without any that is whole, it ends with [`Exit::DataDirectory`], after all that it knows.
 pub(crate) fn list(command: &cli::BackupList, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let backups = Backups::look(&command.backups)?;
     let incomplete = incomplete(&backups);
@@ -24,7 +24,11 @@ pub(crate) fn list(command: &cli::BackupList, printer: &mut Printer<'_>) -> Resu
     let value: Vec<Value> =
         kept.chain(unusable).chain(incomplete.as_ref().map(|(value, _)| value.clone())).collect();
     printer.answer(&value, || text(&backups, incomplete.map(|(_, text)| text)))?;
-    Ok(if backups.unusable.is_empty() { Exit::Success } else { Exit::DataDirectory })
+    Ok(if backups.unusable.is_empty() && !backups.kept.is_empty() {
+        Exit::Success
+    } else {
+        Exit::DataDirectory
+    })
 }
 
 fn text(backups: &Backups, incomplete: Option<String>) -> String {
@@ -100,10 +104,10 @@ mod tests {
         fs::create_dir(folder.path().join(INCOMPLETE)).expect("a folder");
         fs::write(folder.path().join(INCOMPLETE).join("segment"), vec![7; 1 << 20]).expect("a file");
         let (ended, said) = listed(folder.path(), false);
-        assert_eq!(ended.expect("a list"), Exit::Success);
+        assert_eq!(ended.expect("a list"), Exit::DataDirectory, "U24: there is no backup");
         assert!(said.ends_with("copied; the next take goes on with it\n"), "{said}");
         let (ended, said) = listed(folder.path(), true);
-        assert_eq!(ended.expect("a list"), Exit::Success);
+        assert_eq!(ended.expect("a list"), Exit::DataDirectory);
         let told: Value = serde_json::from_str(&said).expect("JSON");
         assert_eq!(told[0]["incomplete"]["being_taken"], false, "{said}");
         assert_eq!(told.as_array().map(Vec::len), Some(1), "{said}");

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use assize_domain::DomainRegistry;
 use serde_json::{Value, json};
 
-use super::remove_folder;
 use super::restore::{Restored, restore_from};
 use super::work_folder::WorkFolder;
+use super::{Backups, remove_folder};
 use crate::archive::survey::{Scope, Survey};
 use crate::archive::{self, Archive};
 use crate::cli::{BackupVerify, RestoreCommand};
@@ -31,8 +31,12 @@ pub(crate) fn verify(
     };
     if archives.is_empty() {
         let restored = rehearse(None, printer)?;
-        printer.answer(&proof(&restored), || words(&restored))?;
-        return Ok(Exit::Success);
+        // The restore has named those that it has passed over.
+        let is_sound = command.newest || Backups::look(&command.of.backups)?.unusable.is_empty();
+        let mut value: Value = proof(&restored);
+        value["sound"] = is_sound.into();
+        printer.answer(&value, || words(&restored))?;
+        return Ok(if is_sound { Exit::Success } else { Exit::DataDirectory });
     }
     archive::each(&archives, printer, |archive, printer| {
         let survey = Survey::take(archive, if command.newest { Scope::Newest } else { Scope::All })?;
@@ -51,9 +55,7 @@ pub(crate) fn verify(
 
 fn proof(restored: &Restored) -> Value {
     let members = ["slot", "time", "digest", "entities", "live_keys"];
-    let mut value: Value = members.into_iter().map(|name| (name, restored.document[name].clone())).collect();
-    value["sound"] = true.into();
-    value
+    members.into_iter().map(|name| (name, restored.document[name].clone())).collect()
 }
 
 fn words(restored: &Restored) -> String {

@@ -16,7 +16,7 @@ use crate::cli::StatusCommand;
 use crate::exit::{Ended, Exit};
 use crate::print::{Printer, Table};
 
-/// Whether all replicas are reached, ready and connected, and have room in their tables, is the exit code.
+/// The exit code says whether all replicas are reached and well (U21).
 pub(crate) fn status(command: &StatusCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let cluster = Cluster::unasked(&command.at)?;
     let mut before: Option<(Instant, u64)> = None;
@@ -50,8 +50,13 @@ pub(crate) fn status(command: &StatusCommand, printer: &mut Printer<'_>) -> Resu
 }
 
 fn is_well(seen: &ClusterStatus) -> bool {
-    let is_well =
-        |status: &Status| status.ready && status.unreached.is_empty() && troubles(status).is_empty();
+    let is_well = |status: &Status| {
+        status.ready
+            && status.unreached.is_empty()
+            && troubles(status).is_empty()
+            && status.alarms.iter().all(|alarm| !alarm.standing || alarm.advisory)
+            && status.kafka.iter().all(|kafka| !kafka.silent && kafka.tasks.iter().all(|task| !task.stopped))
+    };
     seen.replicas.iter().all(|replica| replica.current().is_some_and(is_well))
         && archive::damage(seen).is_none()
 }
@@ -350,6 +355,24 @@ mod tests {
             troubles(&Status::deserialize(nearly).expect("a status")),
             ["shard 0 is NEARLY FULL: 95 of 100 keys are live"]
         );
+    }
+
+    #[test]
+    fn u21_a_standing_alarm_and_a_connector_that_has_stopped_are_not_well() {
+        let task = |stopped: bool| json!({"tasks": [{"name": "writer", "bad": 0, "lag": 0, "rate": 0, "records": 0, "stopped": stopped}]});
+        for (member, value, expected) in [
+            ("alarms", json!([{"text": "the access list is refused", "standing": true}]), false),
+            ("alarms", json!([{"text": "the access list is refused", "ended_at_ms": 1}]), true),
+            ("alarms", json!([{"text": "the disk fills up", "standing": true, "advisory": true}]), true),
+            ("kafka", json!({"silent": true}), false),
+            ("kafka", task(true), false),
+            ("kafka", task(false), true),
+        ] {
+            let mut seen = seen();
+            seen["replicas"][1]["reached"] = json!(true);
+            seen["replicas"][1]["status"][member] = value.clone();
+            assert_eq!(is_well(&read(&seen)), expected, "{value}");
+        }
     }
 
     #[test]

@@ -28,6 +28,12 @@ pub(crate) fn upgrade(command: &UpgradeCommand, printer: &mut Printer<'_>) -> Re
         _ => Err(ended),
     })?;
     let answer: Received<UpgradeAnswer> = cluster.typed(&answer)?;
+    if command.to.is_some() && u64::from(answer.in_force) > to {
+        return Err(Ended::No(format!(
+            "version {} is in force, and no cluster goes back to {to}",
+            answer.in_force
+        )));
+    }
     printer.answer(&answer, || format!("version {} is in force", answer.in_force))?;
     Ok(Exit::Success)
 }

@@ -150,6 +150,7 @@ pub fn replay(
         reasons: tally.reasons(domains),
         expected: tally.expected(),
         unexpected: tally.unexpected(),
+        failed: tally.failed(),
         first_unexpected: tally.first_unexpected(),
     })
 }

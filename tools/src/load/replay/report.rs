@@ -38,6 +38,8 @@ pub struct ReplayReport {
     pub unexpected: u64,
     /// The first ten of them in the file.
     pub first_unexpected: Vec<Unexpected>,
+    /// Lines that expect nothing, and were neither applied nor rejected.
+    pub failed: u64,
 }
 
 /// The report for people: what happened, a percentile table, outcomes and reasons, what was not as expected.

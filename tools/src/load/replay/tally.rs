@@ -19,6 +19,8 @@ pub(super) struct Tally {
     /// Lines that say what they expect.
     expected: u64,
     unexpected: u64,
+    /// Lines that expect nothing, and were neither applied nor rejected.
+    failed: u64,
     /// By line, the first of the file.
     first_unexpected: BTreeMap<u64, Unexpected>,
 }
@@ -58,7 +60,10 @@ impl Tally {
         if matches!(found.status, Status::Rejected | Status::Invalid) {
             *self.by_reason.entry((found.status, line.domain, found.reason)).or_default() += 1;
         }
-        let Some(expected) = line.expected else { return };
+        let Some(expected) = line.expected else {
+            self.failed += u64::from(!matches!(found.first_status, Status::Applied | Status::Rejected));
+            return;
+        };
         self.expected += 1;
         if expected.is_met(&found, again) {
             return;
@@ -108,7 +113,11 @@ impl Tally {
         self.unexpected
     }
 
-    /// The first of them, by line.
+    pub(super) fn failed(&self) -> u64 {
+        self.failed
+    }
+
+    /// The first of the unexpected ones, by line.
     pub(super) fn first_unexpected(&self) -> Vec<Unexpected> {
         self.first_unexpected.values().cloned().collect()
     }

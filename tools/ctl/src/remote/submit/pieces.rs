@@ -12,6 +12,8 @@ use crate::remote::{Cluster, problem_in};
 pub(crate) struct Piece {
     pub(super) events: Vec<Sent>,
     bytes: usize,
+    /// A replica may have taken it in already, and has not answered.
+    pub(super) is_resent: bool,
 }
 
 /// One of them.
@@ -128,8 +130,7 @@ impl<'a> Pieces<'a> {
                     return Ok(());
                 }
                 Err(ended) if is_too_much(&ended) && piece.events.len() > 1 => {
-                    let rest =
-                        Piece { events: piece.events.split_off(piece.events.len() / 2), ..Piece::default() };
+                    let rest = Piece { events: piece.events.split_off(piece.events.len() / 2), ..piece };
                     self.events_max = piece.events.len();
                     left.extend([rest, piece]);
                 }
@@ -139,7 +140,7 @@ impl<'a> Pieces<'a> {
                 {
                     others -= 1;
                     cluster.turn();
-                    left.push(piece);
+                    left.push(Piece { is_resent: true, ..piece });
                 }
                 Err(ended) => return Err(with_line(ended, self.file, &piece)),
             }
@@ -173,7 +174,8 @@ impl<'a> Pieces<'a> {
                 body["key"] = sent.key.as_str().into();
                 sent.text = body.to_string();
             }
-            let again = Piece { events: due.iter().map(|(sent, _)| (**sent).clone()).collect(), bytes: 0 };
+            let again =
+                Piece { events: due.iter().map(|(sent, _)| (**sent).clone()).collect(), ..Piece::default() };
             let mut more: Value = cluster.post(self.path, self.body(&again).as_bytes())?;
             due.into_iter().enumerate().for_each(|(at, (_, answer))| {
                 *answer = more.get_mut(at).map(Value::take).unwrap_or_default()
@@ -196,7 +198,10 @@ impl<'a> Pieces<'a> {
             if sent.is_empty() {
                 return;
             }
-            let rest = Piece { events: sent.iter().map(|at| piece.events[*at].clone()).collect(), bytes: 0 };
+            let rest = Piece {
+                events: sent.iter().map(|at| piece.events[*at].clone()).collect(),
+                ..Piece::default()
+            };
             // After a failure they stay `unknown`, which stops the import at the first of them.
             let Ok(Value::Array(more)) = cluster.post(self.path, self.body(&rest).as_bytes()) else { return };
             sent.iter().zip(more).for_each(|(at, answer)| answers[*at] = answer);

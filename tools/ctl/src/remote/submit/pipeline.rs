@@ -25,7 +25,7 @@ use serde_json::Value;
 
 use super::Import;
 use super::check::Wire;
-use super::report::{Answer, Asked, Report};
+use super::report::{Answer, Asked, FirstTry, Report};
 use crate::exit::Ended;
 use crate::remote::Cluster;
 
@@ -88,9 +88,11 @@ pub(super) fn send(
         answered.into_iter().try_for_each(|block| print(&block, import.domains, report))?;
         let window = exchanging.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         let answers = window.iter().flat_map(|block| &block.answers);
-        report.note_first_sent(
-            answers.map(|it| it.as_ref().is_some_and(|(_, answer)| answer.status.is_recorded())),
-        );
+        report.note_first_tries(answers.map(|it| match it {
+            None => FirstTry::Unanswered,
+            Some((_, answer)) if answer.status.is_recorded() => FirstTry::Recorded,
+            Some(_) => FirstTry::NoEffect,
+        }));
         Ok(())
     })
 }

@@ -159,6 +159,14 @@ fn push_number(out: &mut String, before: &str, number: u64) {
     out.extend([before, itoa::Buffer::new().format(number)]);
 }
 
+/// What came of an event that this command has sent, and sends again.
+#[derive(Clone, Copy)]
+pub(super) enum FirstTry {
+    Recorded,
+    NoEffect,
+    Unanswered,
+}
+
 /// Takes the answers in the file's order.
 pub(super) struct Report<'a, 'p> {
     printer: &'a mut Printer<'p>,
@@ -170,6 +178,10 @@ pub(super) struct Report<'a, 'p> {
     /// How many ended how.
     outcomes: Vec<(String, u64)>,
     duplicates: u64,
+    /// Those of them that may be duplicates only of this command's own try.
+    resent: u64,
+    /// The name of its run, if this command has drawn it. Nobody has sent those keys before.
+    pub(super) new_run: Option<String>,
     refused_readings: usize,
     /// Bad rows that are not sent.
     pub(super) left_out: usize,
@@ -177,8 +189,8 @@ pub(super) struct Report<'a, 'p> {
     pub(super) remarks: Vec<String>,
     /// With `--rejects`: those, and the rows that had no effect.
     pub(super) rejects: Option<BadLines>,
-    /// For each of the next events: whether this command was the first to send it, by another way than HTTP.
-    first_sent: VecDeque<bool>,
+    /// For each of the next events: what came of it by the wire protocol.
+    first_tries: VecDeque<FirstTry>,
     /// The first line that did not end as it should.
     unexpected_from: Option<u64>,
     /// Those that were rejected, by their reasons. One bad row must not hide among the repeats of an import.
@@ -207,11 +219,13 @@ impl<'a, 'p> Report<'a, 'p> {
             status_line: StatusLine::new(),
             outcomes: Vec::new(),
             duplicates: 0,
+            resent: 0,
+            new_run: None,
             refused_readings: 0,
             left_out: 0,
             remarks: Vec::new(),
             rejects: None,
-            first_sent: VecDeque::new(),
+            first_tries: VecDeque::new(),
             unexpected_from: None,
             rejections: Vec::new(),
             comparison: Comparison::new(Arc::clone(domains)),
@@ -284,9 +298,20 @@ impl<'a, 'p> Report<'a, 'p> {
         }
     }
 
-    /// HTTP will send the next events again. Those marked here are no duplicates for whoever reads the report.
-    pub(super) fn note_first_sent(&mut self, marks: impl Iterator<Item = bool>) {
-        self.first_sent = marks.collect();
+    /// HTTP will send the next events again.
+    pub(super) fn note_first_tries(&mut self, tries: impl Iterator<Item = FirstTry>) {
+        self.first_tries = tries.collect();
+    }
+
+    /// An event that this command has sent twice is no duplicate for whoever reads the report (U23).
+    fn discount_own_try(&mut self, piece: &Piece, key: &str, answer: &mut Value) {
+        let first_try = self.first_tries.pop_front().or(piece.is_resent.then_some(FirstTry::Unanswered));
+        let is_new_key = self.new_run.as_ref().is_some_and(|run| key.starts_with(run));
+        match first_try.filter(|_| answer["duplicate"] == true) {
+            Some(FirstTry::Unanswered) if !is_new_key => self.resent += 1,
+            Some(FirstTry::Unanswered | FirstTry::Recorded) => answer["duplicate"] = false.into(),
+            Some(FirstTry::NoEffect) | None => {}
+        }
     }
 
     /// The answers of one HTTP request. After an event that may still take effect, nothing more may be sent: the next
@@ -299,9 +324,7 @@ impl<'a, 'p> Report<'a, 'p> {
     ) -> Result<(), Ended> {
         let mut undecided = None;
         for (sent, mut json) in piece.events.iter().zip(answers) {
-            if self.first_sent.pop_front() == Some(true) && json["duplicate"] == true {
-                json["duplicate"] = false.into();
-            }
+            self.discount_own_try(piece, sent.asked().key, &mut json);
             let whole: EventAnswer<'_> = read(&json)?;
             let (asked, answer) = (sent.asked(), Answer::of(&whole));
             let why = match answer.status {
@@ -404,11 +427,11 @@ impl<'a, 'p> Report<'a, 'p> {
         if open > 0 {
             summary.push_str(&format!(", {open} without an answer"));
         }
-        if self.duplicates > 0 {
-            summary.push_str(&format!(
-                "; {} of them had been sent before, and had no new effect",
-                self.duplicates
-            ));
+        for (count, what) in [
+            (self.duplicates.saturating_sub(self.resent), "had been sent before, and had no new effect"),
+            (self.resent, "were sent again after a lost answer, and none took effect twice"),
+        ] {
+            summary.extend((count > 0).then(|| format!("; {count} of them {what}")));
         }
         for (count, what) in
             [(self.refused_readings, "readings refused"), (self.left_out, "bad rows left out")]

@@ -29,6 +29,8 @@ pub(super) struct Survey {
     /// Events, those within transactions included.
     pub(super) rows: u64,
     pub(super) without_key: u64,
+    /// The first line that `backup events` has written.
+    pub(super) first_with_origin: Option<u64>,
     /// Whether any event brings its own deadline.
     pub(super) has_deadlines: bool,
     /// It goes by itself, and what was not evaluated is a problem.
@@ -104,6 +106,9 @@ impl Survey {
             survey.is_alone = survey.count == 1 && !expects;
             if let Some(given) = event.unseen {
                 spellings.note(given);
+                if given.origin.is_some() {
+                    survey.first_with_origin.get_or_insert(given.line);
+                }
                 let layout = event.payload.map(|(domain, version, _)| (domain, version, expects));
                 let is_first = !layouts.contains(&layout);
                 if is_first || survey.read <= FIRST_SAMPLES {
