@@ -159,7 +159,7 @@ pub struct SubmitCommand {
     /// Send all events without a key as new ones, although this command was interrupted or ended with 11
     #[arg(long, conflicts_with_all = ["run", "retry_rejected"])]
     pub again: bool,
-    /// Take lines of `backup events`. They get today's time, so their outcomes may change; `restore --without` keeps those
+    /// Take lines of `backup events`. They get today's time, so their outcomes may change
     #[arg(long)]
     pub resend: bool,
     /// The idempotency key of an event that is given alone and has none

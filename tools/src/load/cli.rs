@@ -197,7 +197,7 @@ Exit codes:
    1  a run failed, or a file could not be written; the message says why
    2  the command line or a file is wrong; the message says where and why
    5  the books do not balance: an answered event is missing or counted twice
-  11  a replayed line has another outcome than it expects, a load has `errors`, or the table of keys was full";
+  11  a replayed line has another outcome than it expects or has `failed`, a load has `errors`, or the table of keys was full";
 
 #[cfg(test)]
 mod tests {
