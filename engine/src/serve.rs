@@ -363,6 +363,7 @@ impl Life {
                 }
             }
         }
+        alarms.note_switch(&replica);
         replica.gate.flush();
         replica.join();
         self.tell_digest(&digests);

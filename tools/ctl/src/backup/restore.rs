@@ -48,7 +48,7 @@ pub(crate) fn restore(
 ) -> Result<Exit, Ended> {
     let archive: Option<Archive> = Archive::find(&command.backup, &command.key.key_file)?;
     if let Some(archive) = &archive {
-        archive.warn_of_later_clusters(&command.key.key_file)?;
+        archive.check_later_clusters(command)?;
     }
     let Restored { document, text, exit } = restore_from(archive.as_ref(), command, domains, printer)?;
     printer.answer(&document, || text)?;

@@ -99,6 +99,7 @@ fn by_index(command: &ListCommand) -> Vec<String> {
     values.chain([format!("index={}&reverse={}&limit={limit}", in_path(index), command.reverse)]).collect()
 }
 
+/// If none of the named entities exists, that ends it with [`Exit::No`].
 pub(crate) fn query(command: &QueryCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let mut body: Value = json!({"domain": command.domain, "consistency": name_of(command.consistency)});
     match &command.what[..] {
@@ -129,7 +130,7 @@ pub(crate) fn query(command: &QueryCommand, printer: &mut Printer<'_>) -> Result
         [] => format!("after slot {}, none of them exists", result.slot),
         entities => entities.iter().map(text).collect::<Vec<String>>().join("\n"),
     })?;
-    Ok(Exit::Success)
+    Ok(if body.get("event").is_none() && result.entities.is_empty() { Exit::No } else { Exit::Success })
 }
 
 /// A replica that a query stops keeps its connections for longer than this (D8).

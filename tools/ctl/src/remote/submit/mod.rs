@@ -63,6 +63,9 @@ pub(crate) fn submit(
     };
     let mut rejects: Option<Rejects> = command.rejects.as_ref().map(create).transpose()?;
     let survey = triage::triage(&mut file, command, (domains, &mut encoder), &mut rejects)?;
+    if let Some(line) = survey.first_with_origin.filter(|_| !command.resend) {
+        return Err(malformed(&FileError::new(&file.name, line, HAS_ORIGIN.to_owned())));
+    }
     let cluster = Cluster::at(&command.at)?;
     let checked = check::check(&file, &survey, &cluster)?;
     let is_long = survey.rows > BY_HTTP_MAX && !survey.is_alone;
@@ -93,6 +96,7 @@ pub(crate) fn submit(
     let mut report = Report::new(printer, (survey.count, survey.rows), run.is_routed(), domains);
     (report.left_out, report.rejects) = (survey.bad.count(), rejects.as_ref().map(|_| survey.bad.clone()));
     report.remarks = file.remarks();
+    report.new_run = run.is_drawn().then(|| run.name().to_owned());
     tell_when_interrupted(goes_on.clone(), report.progress())?;
     let import = Import { file: &file, survey: &survey, run: &run, domains };
     let by_wire =
@@ -287,6 +291,8 @@ const NAMING_EVENTS: usize = 1000;
 
 const AFTER_A_FAILURE: &str = "a repeat of this command applies nothing twice, but a changed file is a new import. \
     --retry-rejected gives rejected events another try";
+const HAS_ORIGIN: &str = "it has an \"origin\", so it comes from `backup events`. Sent again, it gets today's time, and \
+    its outcome may change. Nothing was sent. Undo events with `restore --without`, or give --resend";
 const NOTHING_TO_RETRY: &str = "--retry-rejected finds no run of this file and these options that applied only a part. \
     Name the run with --run, or leave the option out to send everything";
 
