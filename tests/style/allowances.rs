@@ -6,6 +6,8 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     // A module calls the engine, and the engine lends an event to a runtime.
     "shards/typed/imports/src/lib.rs",
     "shards/module/src/runtime/context.rs",
+    // The compiler's process begins before `main`, and its parent loads the machine code.
+    "shards/module/src/runtime/child.rs",
     "bench/src/echo/ring.rs",
     "bench/src/kernel.rs",
     // Counts allocations: a global allocator is an unsafe trait.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use assize_gate::LiveDomains;
 use assize_metrics::{Board, DomainName};
-use assize_module::{LoadError, Loader, Runtime, at_once};
+use assize_module::{CompilerLimits, LoadError, Loader, Runtime, at_once};
 use assize_wire::{LogicVersion, LogicVersions};
 use crossbeam_channel::{Receiver, Sender};
 
@@ -29,7 +29,13 @@ pub(super) struct Loading {
 
 impl Loading {
     pub(super) fn run(&self, jobs: &Receiver<Job>) {
-        let mut loader = Loader::new(self.runtime);
+        // In a container the kernel may end all processes for the memory of one.
+        let share = assize_setup::memory().map_or(u64::MAX, |bytes| bytes / 4);
+        let most = CompilerLimits::MOST;
+        let limits = CompilerLimits { memory_bytes: most.memory_bytes.min(share), ..most };
+        let mut loader = Loader::new(self.runtime).within(limits, |logic, why| {
+            tracing::warn!(code = %"module-interpreted", %logic, why, "a module stays interpreted");
+        });
         for job in jobs {
             match job {
                 // A failure counts only once the version is wanted. It may have been removed already.

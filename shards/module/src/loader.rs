@@ -10,11 +10,13 @@ use assize_typed::modules::Description;
 use crate::candidate::types_of;
 use crate::catalog::{Catalog, Record};
 use crate::replica::{Replica, Silent, at_once, read_blob, read_sealed};
-use crate::runtime::{Loaded, Runtime, fuel_spent};
+use crate::runtime::{CompilerLimits, Loaded, Runtime, fuel_spent};
 
 /// Loads the modules of one replica.
 pub struct Loader {
     runtime: Runtime,
+    limits: CompilerLimits,
+    tell_interpreted: fn(LogicVersion, &str),
     /// The version that was loaded last. A switch to it takes no time.
     last: Option<(Record, Arc<dyn Domain>)>,
 }
@@ -47,7 +49,13 @@ impl Loader {
     /// One that has loaded nothing.
     #[must_use]
     pub fn new(runtime: Runtime) -> Loader {
-        Loader { runtime, last: None }
+        Loader { runtime, limits: CompilerLimits::MOST, tell_interpreted: |_, _| {}, last: None }
+    }
+
+    /// The same with these limits. `tell_interpreted` hears why the compiler has given a module up.
+    #[must_use]
+    pub fn within(self, limits: CompilerLimits, tell_interpreted: fn(LogicVersion, &str)) -> Loader {
+        Loader { limits, tell_interpreted, ..self }
     }
 
     /// `domains` with the catalog, and with each of these versions that is a module. A module goes before a version of
@@ -95,7 +103,8 @@ impl Loader {
         let types = Description::from_json(&description).and_then(|it| types_of(&it)).map_err(failed)?;
         let code = read_blob(replica, &record.code).await?.ok_or_else(damaged)?;
         let code = Loaded::of(code, self.runtime).map_err(failed)?;
-        code.compile_soon();
+        let tell = self.tell_interpreted;
+        code.compile_soon(self.limits, move |why| tell(logic, why));
         let module: Arc<dyn Domain> = Arc::new(types.domain(logic.version, Some(code)));
         self.last = Some((record, Arc::clone(&module)));
         Ok(Some(module))

@@ -7,13 +7,14 @@ use super::added::{Added, mark, stop_if};
 use super::fuel::{STRETCH, Unpaid};
 use super::known::{Known, Origin};
 use super::layout::{CHUNK_BYTES, DEPTH_MAX, FRAME_WEIGHT, TOO_DEEP};
-use super::{Unfit, number_type, within};
+use super::{MODULE_BYTES_MAX, Unfit, number_type, within};
 
 pub(super) fn rewrite(
     body: &FunctionBody<'_>,
     mut validator: FuncValidator<ValidatorResources>,
     added: Added,
     file: &[u8],
+    values: &mut Values,
 ) -> Result<Function, Unfit> {
     let bytes = body.range().len();
     within("a function has", bytes, BYTES_MAX, "bytes")?;
@@ -25,6 +26,7 @@ pub(super) fn rewrite(
     }
     let own_locals = validator.len_locals();
     within("a function has", own_locals as usize, VALUES_MAX, "locals")?;
+    values.add(own_locals as usize)?;
     locals.extend(Spare::DECLARED);
     let spare = Spare::behind(own_locals);
     let mut rewriter = Rewriter { code: Vec::new(), added, spare, known: Known::default() };
@@ -34,7 +36,9 @@ pub(super) fn rewrite(
     while !reader.eof() {
         let (operator, from) = reader.read_with_offset()?;
         let height = validator.operand_stack_height();
-        let pushes = operator.operator_arity(&validator.visitor(from)).map_or(u32::MAX, |(_, pushes)| pushes);
+        let arity = operator.operator_arity(&validator.visitor(from));
+        let pushes = arity.map_or(u32::MAX, |(_, pushes)| pushes);
+        values.add_instruction(&operator, arity.unwrap_or_default())?;
         validator.op(from, &operator)?;
         rewriter.copy(&operator, &file[from..reader.original_position()], height)?;
         rewriter.known.pass(&operator, validator.operand_stack_height().saturating_sub(pushes));
@@ -56,6 +60,26 @@ pub(super) fn rewrite(
     stop_if(code.i32_const(DEPTH_MAX as i32).i32_gt_u(), TOO_DEEP);
     function.raw(rewriter.code);
     Ok(function)
+}
+
+/// Counts the values that a module's instructions take and leave, and its locals (Z25). A byte of the file may stand for
+/// thousands, and a runtime checks each at every load, and may write a copy for it.
+#[derive(Default)]
+pub(super) struct Values(usize);
+
+impl Values {
+    fn add(&mut self, values: usize) -> Result<(), Unfit> {
+        self.0 += values;
+        within("its code names at least", self.0, 2 * MODULE_BYTES_MAX, "locals, operands and results")
+    }
+
+    fn add_instruction(&mut self, operator: &Operator<'_>, (pops, pushes): (u32, u32)) -> Result<(), Unfit> {
+        let targets = match operator {
+            Operator::BrTable { targets } => targets.len() as usize + 1,
+            _ => 1,
+        };
+        self.add(targets * (pops + pushes) as usize)
+    }
 }
 
 /// The locals that the rewrite appends.

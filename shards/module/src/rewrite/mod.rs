@@ -16,8 +16,8 @@ use wasm_encoder::{
 };
 use wasmparser::ValType::{I32, I64};
 use wasmparser::{
-    BinaryReader, BinaryReaderError, ExternalKind, FuncType, Parser, Payload, TypeRef, ValidPayload,
-    Validator, WasmFeatures,
+    BinaryReader, BinaryReaderError, ElementItems, ExternalKind, FuncType, Parser, Payload, TypeRef,
+    ValidPayload, Validator, WasmFeatures,
 };
 
 use added::Added;
@@ -47,7 +47,8 @@ pub(crate) fn rewrite(file: &[u8]) -> Result<Vec<u8>, Unfit> {
         let payload = payload?;
         if let ValidPayload::Func(function, body) = validator.payload(&payload)? {
             let validator = function.into_validator(Default::default());
-            parts.code.function(&function::rewrite(&body, validator, parts.added(), file)?);
+            let added = parts.added();
+            parts.code.function(&function::rewrite(&body, validator, added, file, &mut parts.values)?);
         }
         // The section of the code is announced before it is read, so a file that was cut may lack its end.
         parts.sections.extend(payload.as_section().and_then(|(id, range)| Some((id, file.get(range)?))));
@@ -71,6 +72,7 @@ struct Parts<'a> {
     memory: Option<wasmparser::MemoryType>,
     exports: [Option<u32>; Export::ALL.len()],
     code: CodeSection,
+    values: function::Values,
 }
 
 impl Parts<'_> {
@@ -112,6 +114,17 @@ impl Parts<'_> {
             }
             Payload::ExportSection(exports) => {
                 exports.into_iter().try_for_each(|export| self.take_export(export?))?
+            }
+            Payload::ElementSection(segments) => {
+                // Each instance gets them anew, and a call that grows the memory pays for an instance only by that.
+                let mut elements = segments.count() as usize;
+                for segment in segments {
+                    elements += match segment?.items {
+                        ElementItems::Functions(items) => items.count(),
+                        ElementItems::Expressions(_, items) => items.count(),
+                    } as usize;
+                }
+                within("it has", elements, 2 * ITEMS_MAX, "elements and segments of elements")?;
             }
             Payload::StartSection { .. } => {
                 return Err(Unfit("it has a start function: do that work in `init`".into()));

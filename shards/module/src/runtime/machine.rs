@@ -61,10 +61,9 @@ macro_rules! machine {
             format!("{error:#}")
         }
 
-        /// Each module gets an engine of its own, so that its code is freed with it.
-        pub(in crate::runtime) fn translate(code: &[u8]) -> Result<Box<dyn Translation>, String> {
-            let engine = engine()?;
-            let mut linker = Linker::new(&engine);
+        /// Each module has an engine of its own, so that its code is freed with it.
+        fn link(module: Module) -> Result<Box<dyn Translation>, String> {
+            let mut linker = Linker::new(module.engine());
             for import in Import::ALL.iter().copied() {
                 let call =
                     move |mut caller: Caller<'_, Data>, first: u32, second: u32, third: u32, fourth: u32| {
@@ -74,7 +73,7 @@ macro_rules! machine {
                     };
                 linker.func_wrap(IMPORTS, import.name(), call).map_err(text)?;
             }
-            Ok(Box::new(Translated { module: Module::new(&engine, code).map_err(text)?, linker }))
+            Ok(Box::new(Translated { module, linker }))
         }
 
         impl Translation for Translated {
@@ -131,12 +130,12 @@ pub(super) mod interpreter {
 
     machine!(wasmi, instantiate_and_start);
 
-    fn engine() -> Result<Engine, String> {
+    pub(in crate::runtime) fn translate(code: &[u8]) -> Result<Box<dyn Translation>, String> {
         let mut config = Config::default();
         // A function that it cannot translate must fail the publish, and not an event.
         config.compilation_mode(CompilationMode::Eager);
         config.set_max_recursion_depth(super::FRAMES_MAX).set_max_stack_height(super::CODE_STACK_BYTES);
-        Ok(Engine::new(&config))
+        link(Module::new(&Engine::new(&config), code).map_err(text)?)
     }
 
     fn stopped() -> Error {
@@ -152,13 +151,30 @@ pub(super) mod interpreter {
 
 #[cfg(feature = "compiler")]
 pub(super) mod compiler {
+    use crate::runtime::{CompilerLimits, child};
+
     machine!(wasmtime, instantiate);
+
+    pub(in crate::runtime) fn translate(
+        code: &[u8],
+        limits: CompilerLimits,
+    ) -> Result<Box<dyn Translation>, String> {
+        link(child::compile(&engine()?, code, limits)?)
+    }
+
+    /// Only the compiler's own process calls this.
+    pub(in crate::runtime) fn precompile(code: &[u8]) -> Result<Vec<u8>, String> {
+        engine()?.precompile_module(code).map_err(text)
+    }
 
     fn engine() -> Result<Engine, String> {
         let mut config = wasmtime::Config::new();
         config.max_wasm_stack(super::CODE_STACK_BYTES).async_stack_size(super::CODE_STACK_BYTES);
         // Each instance gets a copy of the image that `init` has left, and nobody reads a backtrace.
         config.memory_init_cow(false).wasm_backtrace_max_frames(None).native_unwind_info(false);
+        // The optimiser moves instructions away from their charges (Z24). It lifts them out of a branch that never
+        // runs, and with `enable_licm` off it sinks them into the loop that uses their result.
+        config.cranelift_opt_level(wasmtime::OptLevel::None);
         Engine::new(&config).map_err(text)
     }
 

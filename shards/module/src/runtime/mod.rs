@@ -1,8 +1,10 @@
 //! Runs rewritten code. Each thread has one instance of each module that it calls.
 //!
-//! A module is interpreted at once. With the feature `compiler` a thread of its own compiles it meanwhile, and each
+//! A module is interpreted at once. With the feature `compiler` another process compiles it meanwhile, and each
 //! caller changes to the machine code between two calls. Both spend the same fuel, so nobody waits for that (Z4).
 
+#[cfg(feature = "compiler")]
+mod child;
 mod context;
 mod instance;
 mod lines;
@@ -28,7 +30,7 @@ pub const HAS_COMPILER: bool = cfg!(feature = "compiler");
 /// Machine code runs on its caller's stack. A thread with a smaller one than this interprets.
 pub const STACK_BYTES: usize = machine::CODE_STACK_BYTES + (8 << 20);
 
-/// The name of the thread that compiles. It catches its own panics.
+/// The name of the thread that waits for the compiler. It catches its own panics.
 pub const COMPILER_THREAD: &str = "compiler";
 
 /// Beside a busy core the compiler still gets a tenth of the CPU.
@@ -41,6 +43,20 @@ pub enum Runtime {
     Interpreter,
     /// It compiles them if the build can, and interprets them until then.
     Compiler,
+}
+
+/// What the compiler may take for one module. One that needs more stays interpreted (Z23).
+#[derive(Clone, Copy, Debug)]
+pub struct CompilerLimits {
+    /// Of its own process.
+    pub memory_bytes: u64,
+    /// Likewise.
+    pub cpu_seconds: u32,
+}
+
+impl CompilerLimits {
+    /// Those of a host with enough memory.
+    pub const MOST: CompilerLimits = CompilerLimits { memory_bytes: 512 << 20, cpu_seconds: 60 };
 }
 
 /// All fuel that modules have spent on this thread.
@@ -108,14 +124,15 @@ impl Loaded {
     }
 
     /// Has it compiled in the background. One module is compiled at a time, and none that is gone by its turn.
-    pub(crate) fn compile_soon(&self) {
+    /// `tell` hears why it stays interpreted.
+    pub(crate) fn compile_soon(&self, limits: CompilerLimits, tell: impl FnOnce(&str) + Send + 'static) {
         static TURN: Mutex<()> = Mutex::new(());
         let module = self.this.clone();
         let compile = move || {
-            // On Linux this is the priority of one thread. A core that shares its CPU then answers first.
+            // On Linux this is the priority of one thread, and of its child. A core on the same CPU answers first.
             let _ = rustix::process::nice(COMPILER_NICENESS);
             let _turn = TURN.lock();
-            module.upgrade().inspect(|module| module.compile());
+            module.upgrade().inspect(|module| module.compile_within(limits, tell));
         };
         if self.compiled.get().is_none() {
             // Without a thread the module stays interpreted.
@@ -130,8 +147,17 @@ impl Loaded {
 
     /// Returns when the compiler has ended.
     pub(crate) fn compile(&self) {
-        #[cfg(feature = "compiler")]
-        self.compiled.get_or_init(|| shared::compile(&self.bytes));
+        self.compile_within(CompilerLimits::MOST, |_| {});
+    }
+
+    #[cfg(feature = "compiler")]
+    fn compile_within(&self, limits: CompilerLimits, tell: impl FnOnce(&str)) {
+        self.compiled.get_or_init(|| shared::compile(&self.bytes, limits).inspect_err(|why| tell(why)).ok());
+    }
+
+    #[cfg(not(feature = "compiler"))]
+    fn compile_within(&self, _: CompilerLimits, _: impl FnOnce(&str)) {
+        self.compiled.get_or_init(|| None);
     }
 
     #[inline]

@@ -8,24 +8,25 @@ use assize_wire::Hash;
 use wasm_encoder::{MemorySection, MemoryType, Module, RawSection};
 use wasmparser::{Parser, Payload};
 
+use super::CompilerLimits;
 use super::machine::{self, Translation};
 
 static COMPILED: Mutex<Vec<(Hash, Weak<dyn Translation>)>> = Mutex::new(Vec::new());
 
-/// `None` if the compiler fails.
-pub(super) fn compile(rewritten: &[u8]) -> Option<Arc<dyn Translation>> {
+/// The error says why there is no machine code.
+pub(super) fn compile(rewritten: &[u8], limits: CompilerLimits) -> Result<Arc<dyn Translation>, String> {
     let bare = without_data(rewritten);
     let code = bare.as_deref().unwrap_or(rewritten);
     let hash = Hash::of(code);
     let all = || COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(known) = all().iter().filter(|(of, _)| *of == hash).find_map(|(_, known)| known.upgrade()) {
-        return Some(known);
+        return Ok(known);
     }
-    let compiled: Arc<dyn Translation> =
-        catch_unwind(AssertUnwindSafe(|| machine::compiler::translate(code))).ok()?.ok()?.into();
+    let translated = catch_unwind(AssertUnwindSafe(|| machine::compiler::translate(code, limits)));
+    let compiled: Arc<dyn Translation> = translated.map_err(|_| "its machine code cannot be loaded")??.into();
     all().retain(|(_, known)| known.strong_count() > 0);
     all().push((hash, Arc::downgrade(&compiled)));
-    Some(compiled)
+    Ok(compiled)
 }
 
 /// The same code with an empty memory. Each instance grows to its image and copies that, so it needs no data.
@@ -66,7 +67,7 @@ mod tests {
     fn z4_only_equal_code_shares_machine_code() {
         let compiled = |factor, data: &str| {
             let tally = Tally { items: format!("(data (i32.const 60000) {data:?})"), ..Tally::times(factor) };
-            compile(&crate::rewrite::rewrite(&tally.file()).ok().unwrap()).unwrap()
+            compile(&crate::rewrite::rewrite(&tally.file()).ok().unwrap(), CompilerLimits::MOST).unwrap()
         };
         let first = compiled(1, "one");
         assert!(Arc::ptr_eq(&first, &compiled(1, "another")));

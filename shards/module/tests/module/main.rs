@@ -1,6 +1,7 @@
 //! Modules outside a cluster: what is refused, how calls end, and that the runtimes agree.
 
 mod calls;
+mod costs;
 mod drawn;
 mod refusals;
 
