@@ -1,7 +1,7 @@
 //! Says in the log why an event ended as `fault` (D4). Its outcome cannot: a panic's text may differ between builds.
 
 use std::cell::{Cell, RefCell};
-use std::fmt::Write;
+use std::fmt::{Display, Write};
 use std::panic::PanicHookInfo;
 use std::time::{Duration, Instant};
 
@@ -27,6 +27,11 @@ pub(crate) fn note(panic: &PanicHookInfo<'_>) {
         let at = place.map(|place| format!(", at {place}")).unwrap_or_default();
         FOR_LOG.set(format!("{}{at}", panic.payload().downcast_ref::<&str>().unwrap_or(&WITHHELD)));
     });
+}
+
+/// The engine itself has a cause.
+pub(crate) fn note_own(why: &dyn Display) {
+    LAST.set(why.to_string());
 }
 
 /// The cause of the fault that [`tell`] logs next.

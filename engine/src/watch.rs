@@ -1,4 +1,4 @@
-//! Names a rule that hangs (D7), and a shortage of the host (H10).
+//! Names a rule that hangs (D7), a module that is slow (Z26), and a shortage of the host (H10).
 //!
 //! It has a thread of its own, because a shortage holds up the replica's thread, too.
 
@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use assize_gate::crew;
+use assize_gate::{LiveDomains, crew};
 use assize_http::{Bound, Bulletin, Passing};
 use assize_metrics::Board;
 use assize_shards::{DomainCall, Purpose};
@@ -32,8 +32,11 @@ pub(crate) fn start(
     };
     let mut watch = Watch {
         calls: vec![Streak::default(); cores.doing.len()],
+        turns: vec![Streak::default(); cores.doing.len()],
+        looks_until_slow: 0,
         shortage: Streak::default(),
         cores,
+        domains: replica.gate.live_domains.clone(),
         bulletin: Arc::clone(bulletin),
         board: Arc::clone(&replica.board),
         http,
@@ -53,11 +56,16 @@ pub(crate) fn start(
 
 struct Watch {
     cores: Cores,
+    domains: LiveDomains,
     bulletin: Arc<Bulletin>,
     board: Arc<Board>,
     http: Option<Bound>,
     /// By core.
     calls: Vec<Streak<(u64, DomainCall)>>,
+    /// By core, when it last came round. Only the looks count that find it in a module.
+    turns: Vec<Streak<u64>>,
+    /// Until then no further module is called slow.
+    looks_until_slow: u32,
     shortage: Streak<String>,
     hand_over: Box<dyn Fn(u64, Option<ReplicaId>) + Send>,
     /// It has asked for another leader during the present shortage.
@@ -67,6 +75,8 @@ struct Watch {
 impl Watch {
     fn look(&mut self) {
         let news = self.bulletin.read();
+        self.cores.domains = self.domains.get();
+        self.watch_modules();
         let hung_rule = self.find_hung_rule();
         let cause = self.shortage.add(assize_device::shortage::present(), SHORT_AFTER_LOOKS);
         let shortage = cause.map(|cause| format!("this replica is not ready: {cause}"));
@@ -92,11 +102,31 @@ impl Watch {
         }
     }
 
+    /// A module's call ends by itself, so it counts as progress. A transaction may keep its core with many short ones.
+    fn watch_modules(&mut self) {
+        self.looks_until_slow = self.looks_until_slow.saturating_sub(1);
+        for (core, (turn, doing)) in self.turns.iter_mut().zip(&self.cores.doing).enumerate() {
+            let Some((_, call)) = doing.read().filter(|(_, call)| self.cores.is_module(call)) else {
+                continue;
+            };
+            self.board.write_in_module(core);
+            let came_round_ms = self.board.read().cores[core].written_ms;
+            if turn.add(Some(came_round_ms), HUNG_AFTER_LOOKS).is_some() && self.looks_until_slow == 0 {
+                self.looks_until_slow = SLOW_AGAIN_AFTER_LOOKS;
+                let words = self.cores.words(call);
+                let text = format!("slow rules have kept core {core} for seconds while it evaluates {words}");
+                self.bulletin.alarm(text.clone(), None);
+                tracing::warn!(code = %"rule-slow", "{text}");
+            }
+        }
+    }
+
     /// Ends the process if a restart is the cure, because no thread can be stopped alone (D8).
     fn find_hung_rule(&mut self) -> Option<String> {
         let mut first = None;
         for (core, (streak, doing)) in self.calls.iter_mut().zip(&self.cores.doing).enumerate() {
-            let Some((_, call)) = streak.add(doing.read(), HUNG_AFTER_LOOKS) else { continue };
+            let compiled_in = doing.read().filter(|(_, call)| !self.cores.is_module(call));
+            let Some((_, call)) = streak.add(compiled_in, HUNG_AFTER_LOOKS) else { continue };
             let text = format!("a rule hangs on core {core} while it evaluates {}", self.cores.words(call));
             if matches!(call.purpose, Purpose::Query | Purpose::Entities) {
                 exit::end_hung(&format_args!("{text}{}", logging::ring_field()));
@@ -143,6 +173,9 @@ const LOOKED_EVERY: Duration = Duration::from_millis(500);
 
 /// Five seconds. After eight the board calls a core stuck, and that alarm would blame the disk.
 const HUNG_AFTER_LOOKS: u32 = 10;
+
+/// A minute.
+const SLOW_AGAIN_AFTER_LOOKS: u32 = 120;
 
 const SHORT_AFTER_LOOKS: u32 = 2;
 

@@ -228,7 +228,8 @@ impl Problem {
             Status::Busy | Status::NotLeader => (503, "Not admitted", "try again, under the same key"),
         };
         let reason = match (answer.reason, reason) {
-            (0, _) => String::new(),
+            (0, None) => String::new(),
+            (0, Some(words)) => format!(": {words}"),
             (number, None) => format!(" (reason {number})"),
             (number, Some(words)) => format!(": {words} (reason {number})"),
         };

@@ -1,6 +1,6 @@
 //! Where cores write their numbers and others read them.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -20,6 +20,8 @@ pub struct Board {
     leader_unreached: AtomicBool,
     hindered: AtomicBool,
     cores: Box<[CoreCells]>,
+    /// By core, when it was last seen in a module. The watch writes these.
+    in_module_ms: Box<[AtomicU64]>,
     /// By core.
     logs: Box<[[LogCells; LOGS.len()]]>,
     shards: Box<[ShardCells]>,
@@ -103,6 +105,7 @@ impl Board {
             leader_unreached: AtomicBool::new(false),
             hindered: AtomicBool::new(false),
             cores: (0..cores).map(|_| CoreCells::default()).collect(),
+            in_module_ms: (0..cores).map(|_| AtomicU64::new(0)).collect(),
             logs: (0..cores).map(|_| Default::default()).collect(),
             shards: (0..shards).map(|_| ShardCells::default()).collect(),
             names: Box::default(),
@@ -138,6 +141,14 @@ impl Board {
     /// See [`Readings::hindered`].
     pub fn write_hindered(&self, hindered: bool) {
         self.hindered.store(hindered, Ordering::Relaxed);
+    }
+
+    /// This core spends fuel just now, so it is not stuck (Z26).
+    ///
+    /// # Panics
+    /// When there is no such core.
+    pub fn write_in_module(&self, core: usize) {
+        self.in_module_ms[core].store(self.now_ms(), Ordering::Relaxed);
     }
 
     /// Who leads; none if nobody is heard.
@@ -250,8 +261,10 @@ impl Board {
 
     pub(crate) fn read_at(&self, now_ms: u64) -> Readings {
         let mut cores: Vec<CoreNumbers> = self.cores.iter().map(CoreCells::load).collect();
-        let stuck_core =
-            cores.iter().position(|core| core.written_ms > 0 && now_ms > core.written_ms + STUCK_MS);
+        let stuck_core = cores.iter().zip(&self.in_module_ms).position(|(core, in_module_ms)| {
+            core.written_ms > 0
+                && now_ms > core.written_ms.max(in_module_ms.load(Ordering::Relaxed)) + STUCK_MS
+        });
         if let Some(core) = stuck_core {
             (cores[core].ready, cores[core].readable_unready) = (0, 0);
         }

@@ -1,12 +1,13 @@
 //! A domain's panic becomes the outcome `fault` (D4): caught here, where threads and unwinding are.
 
+use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use assize_metrics::{Board, PrintedLine};
 use assize_shards::{DomainCall, PanicGuard, Purpose};
 use assize_wire::outcome::Status;
-use assize_wire::{EventKey, LogicVersion, ShardId, Slot};
+use assize_wire::{DomainId, EventKey, LogicVersion, ShardId, Slot};
 
 use crate::doing::Doing;
 use crate::logging::DomainGuard;
@@ -51,6 +52,25 @@ impl PanicGuard for CatchUnwind {
 
     fn tell_fault(&self, slot: Slot, key: EventKey) {
         crate::faults::tell(slot, key);
+    }
+
+    fn tell_own_fault(&self, slot: Slot, key: EventKey, module: Option<DomainId>, why: &dyn Display) {
+        crate::faults::note_own(why);
+        crate::faults::tell(slot, key);
+        let line = |domain: DomainId| PrintedLine {
+            domain: domain.0,
+            slot: slot.0,
+            key: Some(key.0),
+            is_fault: true,
+            text: why.to_string(),
+        };
+        if let Some(module) = module {
+            self.board.printed.add(std::iter::once(line(module)));
+        }
+    }
+
+    fn note_kept_note(&self, slot: Slot) {
+        self.doing.note_any_returned(slot);
     }
 
     fn begin_module_run(&self) {

@@ -227,7 +227,16 @@ impl Decider<'_> {
     /// Whether an operator has declared this event a fault (D4).
     #[inline(always)]
     pub(super) fn is_declared(&self, key: EventKey) -> bool {
-        self.rules.declared.contains(&(self.slot, key))
+        let is_declared = self.rules.declared.contains(&(self.slot, key));
+        if is_declared {
+            self.rules.guard.tell_own_fault(
+                self.slot,
+                key,
+                None,
+                &"an operator has declared this event a fault",
+            );
+        }
+        is_declared
     }
 }
 
@@ -300,6 +309,12 @@ impl Decider<'_> {
             && self.engine >= EngineVersion::V9
             && logic.variant_of(event.payload()).is_declared(declared, self.slot, self.rules.shard)
         {
+            self.rules.guard.tell_own_fault(
+                self.slot,
+                event.key(),
+                None,
+                &"`[faults]` declares its variant a fault",
+            );
             return Err(Unnamed::Panicked);
         }
         let mut named = Ok(());

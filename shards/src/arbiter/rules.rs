@@ -5,6 +5,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::fmt::Display;
 
 use assize_domain::reach::{PageBeside, Reach, Transition};
 use assize_domain::{Domain, DomainRegistry, Homes};
@@ -33,6 +34,12 @@ pub trait PanicGuard: Send + Sync {
 
     /// The event that was last given to a domain ends as `fault`. Not every panic does: it may be that of a try (A4).
     fn tell_fault(&self, _slot: Slot, _key: EventKey) {}
+
+    /// The engine itself ends an event as `fault`, and says why. The logs of `module` get that, too (Z27).
+    fn tell_own_fault(&self, _slot: Slot, _key: EventKey, _module: Option<DomainId>, _why: &dyn Display) {}
+
+    /// A transaction has failed, and a member's note stays. A declared variant among the others would undo that (D9).
+    fn note_kept_note(&self, _slot: Slot) {}
 
     /// A module is about to run an event or a query. What earlier runs have printed does not count (Z19).
     fn begin_module_run(&self) {}

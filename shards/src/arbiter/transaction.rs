@@ -8,11 +8,12 @@ use alloc::vec::Vec;
 
 use assize_domain::TransactionReason;
 use assize_domain::modules::FUEL_MAX;
+use assize_domain::reach::{Excess, Limit};
 use assize_wire::canary::{self, Canary};
 use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EventKey, Slot};
+use assize_wire::{DomainId, EngineVersion, EventKey, Slot};
 
 use super::piece::{PieceAt, write_unchanged, write_with_changes};
 use super::runner::Runner;
@@ -64,14 +65,16 @@ impl Transactions {
                 return None;
             };
             running.fuel += fuel.spent();
-            if running.fuel > FUEL_MAX.into() && piece.status == Status::Applied {
-                let outcome = running.outcome.of_member(running.members_run, member.domain);
-                piece = write_unchanged(
-                    &Outcome { status: Status::Fault, reason: 0, response: &[], ..outcome },
-                    output.bytes,
-                );
+            if piece.status == Status::Applied
+                && let Some(excess) =
+                    Excess::over(Limit::TransactionFuel, FUEL_MAX as usize, running.fuel as usize)
+            {
+                piece = running.write_lack_of_fuel(excess, member, runner, output.bytes);
             }
             if piece.status != Status::Applied {
+                if !piece.split(output.bytes).1.is_empty() {
+                    runner.rules().guard.note_kept_note(runner.script().slot);
+                }
                 running.fail(piece, members, &mut output);
                 break;
             }
@@ -110,6 +113,23 @@ impl Running {
         let outcome = HeadOutcome::applied(script.event(head).key(), script.slot, head);
         output.pieces[0] = outcome.write_head(output.bytes);
         Running { outcome, members_run: 0, fuel: 0 }
+    }
+
+    /// The piece of the member with which the transaction has passed its fuel (Z27).
+    #[cold]
+    fn write_lack_of_fuel(
+        &self,
+        excess: Excess,
+        member: &Step,
+        runner: &impl Runner,
+        out: &mut Vec<u8>,
+    ) -> PieceAt {
+        let script = runner.script();
+        runner.rules().guard.tell_own_fault(script.slot, self.outcome.key, Some(member.domain), &excess);
+        let figures = excess.encode();
+        let response = if script.versions.engine() >= EngineVersion::V10 { &figures[..] } else { &[] };
+        let outcome = self.outcome.of_member(self.members_run, member.domain);
+        write_unchanged(&Outcome { status: Status::Fault, reason: 0, response, ..outcome }, out)
     }
 
     /// The next member has left this piece, and was not applied. The pieces of all members now say that the

@@ -18,9 +18,37 @@ use crate::faces::{Answer, ask_until, ask_with};
 use crate::load::{adjust, item_of};
 use crate::site::{Settings, Site, built, run_in, text};
 
-/// The entry for `[faults] declared` that a replica has named.
-fn entry_in(said: &str) -> Option<String> {
-    Some(said.split_once("This one names `")?.1.split_once('`')?.0.to_owned())
+/// The entries for `[faults] declared` that a replica has named.
+fn entries_in(said: &str) -> Vec<String> {
+    let entries = said.split("This one names `").skip(1);
+    entries.filter_map(|rest| Some(rest.split_once('`')?.0.to_owned())).collect()
+}
+
+/// Stops all replicas and declares what they name, until `is_cured` says so. Returns how many stops that has taken.
+fn cure(cluster: &Cluster, running: &mut Running<'_>, is_cured: impl Fn() -> bool) -> usize {
+    let mut declared = Vec::new();
+    let mut stops = 0;
+    loop {
+        // The last replica may never learn that the slot is chosen.
+        let named = || {
+            let each = running.engines.iter().flatten().map(|engine| entries_in(&engine.said()));
+            let named: Vec<_> = each.filter(|entries| !entries.is_empty()).collect();
+            (named.len() >= 2 || is_cured()).then(|| named.concat())
+        };
+        let entries = wait_until(DEADLINE, named).expect("two replicas name their entries");
+        if is_cured() {
+            running.wait_until_serving();
+            return stops;
+        }
+        declared.extend(entries);
+        stops += 1;
+        running.engines.fill_with(|| None);
+        cluster
+            .sites
+            .iter()
+            .for_each(|site| drop(site.more.replace(format!("faults.declared = {declared:?}"))));
+        running.spawn_all();
+    }
 }
 
 fn months_body(rate: u64) -> String {
@@ -80,41 +108,13 @@ fn d9_one_stop_cures_all_events_of_a_variant_until_the_next_version() {
     let before: Vec<NewEvent> = (0..20).map(|item| adjust(item, 5)).collect();
     assert!(client.submit(&before).unwrap().iter().all(|answer| answer.took_effect()));
     let mut deadly: Vec<NewEvent> = (0..40).map(|item| adjust(item, 13)).collect();
-    deadly.push(NewEvent::all(&[adjust(1, 1), adjust(2, 13)]).unwrap());
-    // Some shards may publish these in the slot of a deadly event, or after it.
-    let harmless = (1..5).map(|number| {
-        let mut client = cluster.client();
-        let items = 100 * number..100 * number + 8;
-        thread::spawn(move || {
-            Vec::from_iter(
-                items.map(|item| (item, client.submit(&[adjust(item, 1)]).unwrap()[0].took_effect())),
-            )
-        })
-    });
-    let harmless: Vec<_> = harmless.collect();
+    deadly.push(NewEvent::all(&[adjust(2, 13), adjust(1, 1)]).unwrap());
     let submitted = thread::spawn(move || client.submit(&deadly));
-    // The last replica may never learn that the slot is chosen.
-    let named = || {
-        let entries: Vec<String> =
-            running.engines.iter().flatten().filter_map(|it| entry_in(&it.said())).collect();
-        (entries.len() >= 2).then_some(entries)
-    };
-    let entries = wait_until(DEADLINE, named).expect("two replicas name their entries");
-    assert!(entries[0].starts_with("inventory.v1.adjust@"), "{entries:?}");
-    running.engines.clear();
-    cluster.sites.iter().for_each(|site| drop(site.more.replace(format!("faults.declared = {entries:?}"))));
-    let running = Running::start(&cluster);
+    assert_eq!(cure(&cluster, &mut running, || submitted.is_finished()), 1);
     let answers = submitted.join().unwrap().expect("the cluster serves again");
     assert!(answers.iter().all(|answer| answer.first_status == Status::Fault), "{answers:?}");
     let mut client = cluster.client();
     assert_eq!(client.submit(&[adjust(1, 5)]).unwrap()[0].status, Status::Fault);
-    for (item, took_effect) in harmless.into_iter().flat_map(|thread| thread.join().unwrap()) {
-        assert_eq!(
-            client.read(INVENTORY, &[item_of(item)]).unwrap()[0].is_some(),
-            took_effect,
-            "item {item}"
-        );
-    }
     running.settle();
 
     // This program would apply all of them, and its configuration declares nothing.
@@ -135,6 +135,39 @@ fn d9_one_stop_cures_all_events_of_a_variant_until_the_next_version() {
     let (_, digest) = running.settle();
     let replayed = ctl_document(&["digest", "--data", cluster.sites[0].data().to_str().expect("a path")], 0);
     assert_eq!(replayed["digest"], digest.as_str());
+}
+
+#[test]
+fn d9_the_named_entries_change_no_answer_to_a_harmless_event_of_the_variant() {
+    let cluster = Cluster::formatted().with_quick_elections();
+    cluster.sites.iter().for_each(|site| site.deadly.set(true));
+    let mut running = Running::start(&cluster);
+    let mut client = cluster.client();
+    // Some shards may publish these in the slot of a deadly event, or after it.
+    let harmless = (1..5).map(|number| {
+        let mut client = cluster.client();
+        let items = 100 * number..100 * number + 8;
+        thread::spawn(move || {
+            Vec::from_iter(
+                items.map(|item| (item, client.submit(&[adjust(item, 1)]).unwrap()[0].took_effect())),
+            )
+        })
+    });
+    let harmless: Vec<_> = harmless.collect();
+    let deadly = [adjust(1, 1), adjust(2, 13), adjust(3, 1), adjust(4, 13)];
+    let submitted = thread::spawn(move || client.submit(&deadly));
+    cure(&cluster, &mut running, || submitted.is_finished());
+    let answers = submitted.join().unwrap().expect("the cluster serves again");
+    assert_eq!([answers[1].first_status, answers[3].first_status], [Status::Fault; 2]);
+    let mut client = cluster.client();
+    for (item, took_effect) in harmless.into_iter().flat_map(|thread| thread.join().unwrap()) {
+        assert_eq!(
+            client.read(INVENTORY, &[item_of(item)]).unwrap()[0].is_some(),
+            took_effect,
+            "item {item}"
+        );
+    }
+    running.settle();
 }
 
 #[test]

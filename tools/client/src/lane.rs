@@ -196,6 +196,13 @@ impl Lane {
         self.in_flight.iter().flatten().filter_map(query).collect()
     }
 
+    fn owes_only_queries(&self) -> bool {
+        let mut requests = self.in_flight.iter().flatten().peekable();
+        self.queue.is_empty()
+            && requests.peek().is_some()
+            && requests.all(|request| matches!(request, InFlight::Query(_)))
+    }
+
     /// Another replica leads, or none is known to.
     pub(super) fn retire(&mut self, now: Tick) {
         assert!(self.queue.is_empty(), "events wait for a replica that does not lead");
@@ -269,6 +276,10 @@ impl Lane {
             (Some(_), Part::Renewed) => Tick::default(),
             (Some(session), Part::Former(_)) if !session.is_waiting() => Tick::default(),
             (Some(_), Part::Former(since)) => since.after(options.silence_timeout),
+            // A module may keep a core for as long as its fuel lasts, and such a query cannot go again (U35).
+            (Some(_), Part::Current) if self.owes_only_queries() => {
+                self.last_heard.min(self.answered_at).after(options.call_timeout.max(options.answer_timeout))
+            }
             (Some(_), Part::Current) if self.is_owed() => {
                 let unheard = self.last_heard.after(options.silence_timeout);
                 unheard.min(self.answered_at.after(options.answer_timeout))

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use assize_domain::DomainRegistry;
+use assize_domain::reach::Excess;
 use assize_wire::DomainId;
 use assize_wire::outcome::Status;
 use serde_json::Value;
@@ -36,7 +37,10 @@ impl Telling<'_> {
     /// The same, with the limit and the figure if it has passed a limit.
     #[must_use]
     pub fn explanation(&self, domains: &DomainRegistry) -> Option<Cow<'static, str>> {
-        let (_, reason) = self.verdict;
+        let (status, reason) = self.verdict;
+        if let Some(excess) = Excess::of_fault(self.figures).filter(|_| status == Status::Fault) {
+            return Some(excess.to_string().into());
+        }
         domains.explain(self.domain, reason, self.figures).filter(|_| reason > 0)
     }
 
