@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use assize_node::CoreMessage;
-use crossbeam_channel::{Sender, bounded};
+use crossbeam_channel::{RecvTimeoutError, Sender, bounded};
 
 use crate::reactor::Mailbox;
 
@@ -30,12 +30,28 @@ impl<Answer> Questions<Answer> {
         message: impl FnOnce(u64) -> CoreMessage,
         within: Duration,
     ) -> Option<Answer> {
+        self.ask_while(core, message, within, || false)
+    }
+
+    /// The same, but after each such time it waits again if `waits` says so.
+    pub(crate) fn ask_while(
+        &self,
+        core: &Mailbox,
+        message: impl FnOnce(u64) -> CoreMessage,
+        within: Duration,
+        mut waits: impl FnMut() -> bool,
+    ) -> Option<Answer> {
         let ask = self.asks.fetch_add(1, Ordering::Relaxed);
         let (answer, answered) = bounded(1);
         self.waiting().as_mut()?.insert(ask, answer);
         core.post(message(ask));
         core.wake();
-        let answer = answered.recv_timeout(within).ok();
+        let answer = loop {
+            match answered.recv_timeout(within) {
+                Err(RecvTimeoutError::Timeout) if waits() => {}
+                answer => break answer.ok(),
+            }
+        };
         self.waiting().as_mut()?.remove(&ask);
         answer
     }

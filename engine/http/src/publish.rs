@@ -1,15 +1,15 @@
 //! `PUT /v1/domains/{domain}/module` and `POST /v1/domains/{domain}/back`: an author changes a domain's rules.
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use assize_api::PublishAnswer;
 use assize_gate::{Entry, Happened, Port};
 use assize_node::access::{Caller, ModuleName, Right};
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::Path;
-use axum::extract::rejection::{JsonRejection, PathRejection};
+use axum::extract::rejection::{JsonRejection, PathRejection, QueryRejection};
+use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use tokio::sync::oneshot;
@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use crate::guard::{Acting, require};
 use crate::order_problems::UpgradeProblem;
 use crate::whole::{Named, Whole, number, read};
-use crate::{Faces, Problem};
+use crate::{Bulletin, Faces, Problem};
 
 /// Hands an order to the replica's publisher. False if too many wait there.
 pub type Publish = Arc<dyn Fn(PublishOrder) -> bool + Send + Sync>;
@@ -28,6 +28,10 @@ pub struct PublishOrder {
     pub domain: String,
     /// What it is to run.
     pub wish: PublishWish,
+    /// It lives while the caller waits for the answer.
+    pub caller: Weak<()>,
+    /// The replica's alarms, which say why its log does not get on.
+    pub bulletin: Arc<Bulletin>,
     /// Hears how it has ended.
     pub ended: Box<dyn FnOnce(Result<PublishAnswer, NotPublished>) + Send>,
 }
@@ -38,6 +42,8 @@ pub enum PublishWish {
     Module(Vec<u8>),
     /// The code before this version.
     Back(u16),
+    /// The same, unless that version has gone back itself.
+    BackOnce(u16),
 }
 
 /// Why the wanted rules are not in force, in words for their author.
@@ -57,6 +63,13 @@ pub enum NotPublished {
 pub(crate) struct BackBody {
     #[serde(deserialize_with = "number")]
     from: u16,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct BackQuery {
+    #[serde(default)]
+    once: bool,
 }
 
 impl Named for BackBody {
@@ -79,10 +92,13 @@ pub(crate) async fn back(
     Acting(faces, caller): Acting,
     headers: HeaderMap,
     path: Result<Path<String>, PathRejection>,
+    query: Result<Query<BackQuery>, QueryRejection>,
     body: Result<Json<Whole<BackBody>>, JsonRejection>,
 ) -> Answer {
     let domain = permitted(&faces, &caller, &headers, path)?;
-    order(&faces, caller, domain, PublishWish::Back(read(body)?.from)).await
+    let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
+    let wish = if query.once { PublishWish::BackOnce } else { PublishWish::Back };
+    order(&faces, caller, domain, wish(read(body)?.from)).await
 }
 
 /// The domain in the path, if the caller may publish it (Z13).
@@ -125,7 +141,9 @@ fn why_not_local(from: IpAddr, headers: &HeaderMap) -> Option<&'static str> {
 async fn order(faces: &Faces, caller: Caller, domain: String, wish: PublishWish) -> Answer {
     let what = match &wish {
         PublishWish::Module(file) => format!("publish {domain}, {} bytes", file.len()),
-        PublishWish::Back(from) => format!("publish {domain}, back from version {from}"),
+        PublishWish::Back(from) | PublishWish::BackOnce(from) => {
+            format!("publish {domain}, back from version {from}")
+        }
     };
     let gate = Arc::clone(&faces.gate);
     gate.note_now_and_then(Entry::of(Happened::Command, Port::Http, &caller, what.clone()));
@@ -137,7 +155,11 @@ async fn order(faces: &Faces, caller: Caller, domain: String, wish: PublishWish)
         }
         drop(answer.send(end));
     };
-    if !(faces.publish)(PublishOrder { domain, wish, ended: Box::new(ended) }) {
+    // The server drops this future when the caller hangs up.
+    let waiting = Arc::new(());
+    let caller = Arc::downgrade(&waiting);
+    let bulletin = Arc::clone(&faces.bulletin);
+    if !(faces.publish)(PublishOrder { domain, wish, caller, bulletin, ended: Box::new(ended) }) {
         return Err(Problem::new(503, "Publishes wait", "other publishes are under way: try again".into()));
     }
     match answered.await.unwrap_or_else(|_| Err(NotPublished::NotLeading("this replica is stopping".into())))

@@ -17,6 +17,8 @@ pub enum ModuleMessage {
         /// What is asked.
         request: Request,
     },
+    /// The publisher gives its [`Request::Switch`] up. This takes the same way, so it cannot overtake that.
+    Withdraw,
     /// The core takes no new events. Each pause has a higher number.
     Pause(u64),
     /// A core has forwarded its last event before this pause.
@@ -48,6 +50,8 @@ pub enum ModuleNews {
         /// The one that must be in force until then.
         follows: Option<u16>,
     },
+    /// A [`ModuleMessage::Withdraw`].
+    Withdraw,
     /// All events that a core got before this pause are published.
     Drained(u64),
     /// From the shell: the registry for [`ModuleOutput::Wanted`].

@@ -74,6 +74,7 @@ impl Modules {
     ) {
         match message {
             ModuleMessage::Request { ask, request } => self.take_request(ask, request, parts, at, out),
+            ModuleMessage::Withdraw => out.send_control(at, ToControl::Module(ModuleNews::Withdraw)),
             ModuleMessage::Pause(pause) => {
                 parts.admission.is_paused = true;
                 self.draining = Some(pause);
@@ -115,6 +116,12 @@ impl Modules {
         match request {
             Request::Read(ids) if at.quarantine.is_none() => execution.read_catalog(ask, &ids),
             Request::InForce => self.asking = Some(ask),
+            Request::Room => {
+                let shard = execution.shards.iter().find(|shard| shard.id() == ShardId(0));
+                let shard = shard.expect("only the core of shard 0 is asked");
+                let (_, capacity) = shard.capacities();
+                out.reply(ask, Reply::Room { entities: shard.counters().entities, capacity });
+            }
             Request::Store(events) if at.is_admitting() && !admission.is_paused => {
                 let event = |bytes| DueEvent {
                     domain: CATALOG.domain,

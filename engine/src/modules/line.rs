@@ -1,6 +1,7 @@
 //! How the loader and the publisher talk to the cores of their replica.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use assize_domain::DomainRegistry;
 use assize_domain::modules::{Reply, Request};
@@ -29,6 +30,17 @@ impl Line {
         self.questions.answer(ask, reply);
     }
 
+    /// `None` if the replica ends, or if `waits` says no. That is asked now and then.
+    pub(super) fn ask_while(&self, request: Request, waits: impl FnMut() -> bool) -> Option<Reply> {
+        let message = |ask| CoreMessage::Module(ModuleMessage::Request { ask, request });
+        self.questions.ask_while(&self.catalog, message, LOOKED_EVERY, waits)
+    }
+
+    pub(super) fn withdraw_switch(&self) {
+        self.catalog.post(CoreMessage::Module(ModuleMessage::Withdraw));
+        self.catalog.wake();
+    }
+
     pub(super) fn tell_loaded(&self, domains: Arc<DomainRegistry>) {
         self.control.post(CoreMessage::Control(ToControl::Module(ModuleNews::Loaded(domains))));
         self.control.wake();
@@ -40,9 +52,10 @@ impl Line {
 }
 
 impl assize_module::Replica for &Line {
-    /// It has no timeout: a core answers as soon as it can, and a leader that cannot get on gives up its lead.
+    /// It has no timeout: a core answers as soon as it can, and no slot runs without the loader's module.
     async fn ask(&mut self, request: Request) -> Option<Reply> {
-        let message = |ask| CoreMessage::Module(ModuleMessage::Request { ask, request });
-        self.questions.ask(&self.catalog, message, std::time::Duration::MAX)
+        self.ask_while(request, || true)
     }
 }
+
+const LOOKED_EVERY: Duration = Duration::from_millis(100);

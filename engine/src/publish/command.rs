@@ -26,7 +26,7 @@ pub struct PublishCommand {
     #[arg(long, value_name = "NAME", requires = "back", value_parser = name)]
     pub domain: Option<String>,
 
-    /// Go back only while this version is in force, so that a second run cannot go back twice
+    /// Go back only while this version is in force. It is needed to leave a version that --back has made
     #[arg(long, value_name = "VERSION", requires = "back")]
     pub from: Option<u16>,
 

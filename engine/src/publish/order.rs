@@ -14,6 +14,8 @@ use super::cluster::{Cluster, Trouble, document};
 pub(super) struct Order {
     domain: String,
     wish: Wish,
+    /// The author has named no version to go back from, and may only have repeated the command (Z30).
+    is_once: bool,
     /// A request has ended without a decision, so its switch may have been chosen.
     pub(super) is_in_doubt: bool,
     /// What the author was last told of a sweep.
@@ -37,7 +39,8 @@ enum Attempt {
 
 impl Order {
     pub(super) fn new(domain: String, wish: Wish) -> Order {
-        Order { domain, wish, is_in_doubt: false, progress: String::new(), stuck: None }
+        let is_once = matches!(wish, Wish::Back(None));
+        Order { domain, wish, is_once, is_in_doubt: false, progress: String::new(), stuck: None }
     }
 
     pub(super) fn carry_out(&mut self, cluster: &mut Cluster) -> Result<PublishAnswer, String> {
@@ -88,6 +91,7 @@ impl Order {
 
     fn send(&mut self, cluster: &Cluster, leader: &str) -> Result<PublishAnswer, Trouble> {
         let path = format!("/v1/domains/{}", self.domain);
+        let within = if matches!(self.wish, Wish::Back(_)) { BACK_WITHIN } else { ANSWERED_WITHIN };
         let (request, body) = match &mut self.wish {
             Wish::Module(file) => {
                 (cluster.web.put(leader, &(path + "/module")).content_type("application/wasm"), file.clone())
@@ -96,10 +100,11 @@ impl Order {
                 if from.is_none() {
                     *from = Some(cluster.version(leader, &self.domain)?);
                 }
-                (cluster.web.post(leader, &(path + "/back")), json!({"from": from}).to_string().into_bytes())
+                let route = if self.is_once { "/back?once=true" } else { "/back" };
+                (cluster.web.post(leader, &(path + route)), json!({"from": from}).to_string().into_bytes())
             }
         };
-        document(request.config().timeout_global(Some(ANSWERED_WITHIN)).build().send(body), ANSWERED_WITHIN)
+        document(request.config().timeout_global(Some(within)).build().send(body), within)
     }
 
     /// Shows how far the sweep is. It fails if waiting cannot help.
@@ -131,7 +136,7 @@ impl Order {
         match self.is_in_doubt {
             true => format!(
                 "an answer was lost, and version {from} of {domain} is no longer in force. Unless somebody else has \
-                 published meanwhile, the earlier rules are back. Another --back would go back once more"
+                 published meanwhile, the earlier rules are back"
             ),
             false => format!("version {from} of {domain} is not in force, so nothing was changed"),
         }
@@ -159,3 +164,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 const LEADER_WITHIN: Duration = Duration::from_secs(20);
 
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+
+/// Each of its steps may wait behind the slow rules that it is to replace, and a caller that leaves undoes them (Z29).
+const BACK_WITHIN: Duration = Duration::from_secs(600);

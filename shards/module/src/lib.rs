@@ -25,7 +25,9 @@ mod runtime;
 pub use assize_typed::modules::INDEX_NOT_WHOLE;
 pub use candidate::{Candidate, described};
 pub use loader::{LoadError, Loader, load_offline};
-pub use publish::{EventLimits, Fit, Leader, Published, Refusal, Stage, Sweeping, Wish, publish};
+pub use publish::{EventLimits, Fit, Leader, Published, Refusal, Room, Stage, Sweeping, Wish, publish};
 pub use replica::{Replica, at_once};
 pub use rewrite::MODULE_BYTES_MAX;
-pub use runtime::{COMPILER_THREAD, HAS_COMPILER, Runtime, STACK_BYTES, fuel_spent, take_lines};
+pub use runtime::{
+    COMPILER_THREAD, CompilerLimits, HAS_COMPILER, Runtime, STACK_BYTES, fuel_spent, take_lines,
+};

@@ -36,6 +36,35 @@ pub trait Leader: Replica {
 
     /// Gives the replicas some time to load a version that was just sealed. Clients would else wait for that.
     fn let_load(&mut self);
+
+    /// How full shard 0 is, if that is known.
+    fn room(&mut self) -> Option<Room> {
+        None
+    }
+}
+
+/// The entities of the shard that has the catalog.
+#[derive(Clone, Copy, Debug)]
+pub struct Room {
+    /// Those that exist.
+    pub entities: u64,
+    /// As many as may.
+    pub capacity: u64,
+}
+
+impl Room {
+    /// The log judges room some slots in advance, so it would take all pieces of a module that does not fit (Z28).
+    fn check(self, needed: u64) -> Result<(), Refusal> {
+        let Room { entities, capacity } = self;
+        let free = capacity.saturating_sub(entities);
+        if needed <= free {
+            return Ok(());
+        }
+        Err(Refusal::Impossible(format!(
+            "the module needs {needed} entities of shard 0, which has room for {free} of its {capacity}: raise that \
+             with `assizectl members set --entity-capacity`"
+        )))
+    }
 }
 
 /// The agreed limits of one event.
@@ -75,6 +104,8 @@ pub enum Wish {
     Module(Candidate),
     /// The code that came before this version, which must be in force. So a retry cannot go back twice.
     Back(u16),
+    /// The same, unless that version has gone back itself. Its author may only have repeated a command (Z30).
+    BackOnce(u16),
 }
 
 /// What a publish has come to.
@@ -165,9 +196,14 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
             }
             Step::Publish(next) => *next,
         },
-        (Wish::Back(from), Some(current)) if *from == current.logic.version => current.back(leader).await?,
-        (Wish::Back(_), Some(_)) => return Err(Refusal::Overtaken),
-        (Wish::Back(_), None) => {
+        (Wish::Back(from) | Wish::BackOnce(from), Some(current)) if *from == current.logic.version => {
+            if matches!(wish, Wish::BackOnce(_)) {
+                current.refuse_second_back(leader).await?;
+            }
+            current.back(leader).await?
+        }
+        (Wish::Back(_) | Wish::BackOnce(_), Some(_)) => return Err(Refusal::Overtaken),
+        (Wish::Back(_) | Wish::BackOnce(_), None) => {
             return Err(Refusal::Impossible(format!("the cluster has no domain `{name}`")));
         }
     };
@@ -192,7 +228,9 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
     }
     let domain = DomainId(next.description.id);
     let logic = writer.free_version(domain, domains.newest().get(domain).unwrap_or(0)).await?;
-    let record = writer.store(logic, &next, current.as_ref().and_then(|current| current.record)).await?;
+    let seal = if matches!(wish, Wish::Module(_)) { SEALED } else { SEALED_GOING_BACK };
+    let record =
+        writer.store(logic, &next, current.as_ref().and_then(|current| current.record), seal).await?;
     writer.leader.let_load();
     let slot = writer.switch(logic, in_force.get(domain)).await?;
     writer.confirm(logic).await?;
@@ -382,6 +420,17 @@ impl Current {
         (self.sweeping == Sweeping::Stuck).then_some(next)
     }
 
+    async fn refuse_second_back(&self, leader: &mut impl Leader) -> Result<(), Refusal> {
+        if read(leader, &[id(Sort::Seal, self.logic)]).await? != [Some(vec![SEALED_GOING_BACK])] {
+            return Ok(());
+        }
+        let version = self.logic.version;
+        Err(Refusal::Impossible(format!(
+            "version {version} has gone back already, so nothing was changed. To go one step further back, add \
+             --from {version}"
+        )))
+    }
+
     /// It waits for no sweep, since the rules in force may do harm.
     async fn back(&self, leader: &mut impl Leader) -> Result<Next, Refusal> {
         let none = || {
@@ -430,6 +479,7 @@ impl<L: Leader> Writer<'_, L> {
         logic: LogicVersion,
         next: &Next,
         current: Option<Record>,
+        seal: u8,
     ) -> Result<Record, Refusal> {
         let json = next.description.to_json();
         let mut unstored = Vec::new();
@@ -449,13 +499,20 @@ impl<L: Leader> Writer<'_, L> {
             description: blob_of(Sort::Description, json.as_bytes()),
             previous: next.previous,
         };
+        // Going back takes few entities, and the rules in force may do harm.
+        if seal == SEALED
+            && let Some(room) = self.leader.room()
+        {
+            let pieces: usize = unstored.iter().map(|(_, bytes)| bytes.len().div_ceil(PIECE_BYTES)).sum();
+            room.check(pieces as u64 + RECORD_AND_SEAL)?;
+        }
         self.create(id(Sort::Record, logic), &record.encode()).await?;
         for (first, bytes) in unstored {
             for (at, part) in bytes.chunks(STORED_TOGETHER * PIECE_BYTES).enumerate() {
                 self.create(catalog::behind(first, at * STORED_TOGETHER), part).await?;
             }
         }
-        self.create(id(Sort::Seal, logic), &[1]).await?;
+        self.create(id(Sort::Seal, logic), &[seal]).await?;
         Ok(record)
     }
 
@@ -547,6 +604,12 @@ const MISFIT_ADVICE: &str =
     "Nothing has changed. Move or remove such entities, or begin `equal` with the field of the partition";
 
 const TOO_MANY: &str = "a cluster has at most 8 domains, and the catalog of its modules is one of them";
+
+/// The states of a seal.
+const SEALED: u8 = 1;
+const SEALED_GOING_BACK: u8 = 2;
+
+const RECORD_AND_SEAL: u64 = 2;
 
 /// Clients wait behind so many pieces.
 const STORED_TOGETHER: usize = 2048;

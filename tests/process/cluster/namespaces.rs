@@ -89,26 +89,26 @@ impl Switch {
 }
 
 /// A small disk at a data directory. Within [`in_namespaces`] only.
-pub(super) struct SmallDisk {
+pub(crate) struct SmallDisk {
     at: PathBuf,
 }
 
 impl SmallDisk {
     /// Before the directory is formatted.
-    pub(super) fn mount(at: &Path, bytes: u64) -> SmallDisk {
+    pub(crate) fn mount(at: &Path, bytes: u64) -> SmallDisk {
         std::fs::create_dir_all(at).expect("a directory");
         sh(&format!("mount -t tmpfs -o size={bytes} none '{}'", at.display()));
         SmallDisk { at: at.to_owned() }
     }
 
     /// Leaves no byte free.
-    pub(super) fn fill(&self) {
+    pub(crate) fn fill(&self) {
         // It ends when the disk is full, and says so.
         sh(&format!("! dd if=/dev/zero of='{}' bs=64k 2>&1", self.filler()));
     }
 
     /// Gives back what filled it.
-    pub(super) fn relieve(&self) {
+    pub(crate) fn relieve(&self) {
         sh(&format!("rm '{}'", self.filler()));
     }
 

@@ -3,6 +3,7 @@
 mod cluster;
 mod dry_run;
 mod http;
+mod limits;
 mod sweeps;
 mod tools;
 
@@ -17,6 +18,10 @@ use crate::faces::{Answer, ask_with, post, read_answer};
 
 /// Sends a file as the module of a domain.
 fn put(engine: &Engine, domain: &str, file: &[u8]) -> Answer {
+    read_answer(&mut send(engine, domain, file))
+}
+
+fn send(engine: &Engine, domain: &str, file: &[u8]) -> TcpStream {
     let address = engine.http();
     let mut stream = TcpStream::connect(&address).unwrap();
     let head = format!(
@@ -25,7 +30,7 @@ fn put(engine: &Engine, domain: &str, file: &[u8]) -> Answer {
         file.len()
     );
     stream.write_all(&[head.as_bytes(), file].concat()).unwrap();
-    read_answer(&mut stream)
+    stream
 }
 
 /// Brings a module into force at the leader, and returns the last answer.

@@ -54,6 +54,13 @@ impl Publishing {
         }
     }
 
+    /// Once the cores are drained, a slot may have the switch (Z29).
+    pub(super) fn handle_withdrawal(&mut self, at: &Standing, out: &mut Outbox) {
+        if self.undrained > 0 {
+            self.end(Reply::Busy, at, out);
+        }
+    }
+
     pub(super) fn handle_drained(&mut self, pause: u64) {
         self.undrained -= usize::from(pause == self.pause);
     }
