@@ -65,7 +65,10 @@ fn z26_a_slow_query_ends_by_its_fuel() {
         tally.description["events"][6]["reach"] = json!(0);
         publish(&engine, &tally);
         await_runtime(&engine, runtime);
-        let query = event("custom", 1, 1).to_string();
+        let mut query = event("custom", 1, 1);
+        // On a busy host it outlasts the patience of the server's own client, which this way does not use.
+        query["consistency"] = json!("local");
+        let query = query.to_string();
         let answer = ask_with(&engine, "POST", "/v1/queries", "content-type: application/json\r\n", &query);
         assert!(answer.status == 422 && answer.body.contains("fault"), "{}", answer.body);
         assert_eq!(submit(&engine, "add", 1, 1)["status"], "applied");

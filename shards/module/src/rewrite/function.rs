@@ -62,8 +62,8 @@ pub(super) fn rewrite(
     Ok(function)
 }
 
-/// Counts the values that a module's instructions take and leave, and its locals (Z25). A byte of the file may stand for
-/// thousands, and a runtime checks each at every load, and may write a copy for it.
+/// Counts the values that a module's instructions take and leave, and its locals (Z25). A byte of the file may stand
+/// for thousands, and a runtime checks each at every load, and may write a copy for it.
 #[derive(Default)]
 pub(super) struct Values(usize);
 

@@ -53,9 +53,8 @@ fn z25_what_is_short_in_the_file_and_large_in_a_runtime_is_refused() {
         ("(elem func)".repeat(70_000), "elements"),
     ] {
         let file = Tally { items, ..Tally::times(1) }.file();
-        for runtime in [Runtime::Interpreter, Runtime::Compiler] {
-            let why = Candidate::of(&file, runtime).err().expect(cause);
-            assert!(why.contains(cause) && why.contains("the limit is"), "{why}");
-        }
+        // The rewrite refuses it, before any runtime has it.
+        let why = Candidate::of(&file, Runtime::Compiler).err().expect(cause);
+        assert!(why.contains(cause) && why.contains("the limit is"), "{why}");
     }
 }

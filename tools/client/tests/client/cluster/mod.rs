@@ -316,6 +316,18 @@ fn u35_a_query_that_a_replica_may_have_begun_goes_to_no_other() {
 }
 
 #[test]
+fn z26_a_slow_query_is_waited_for_while_its_replica_leads() {
+    let mut cluster = Cluster::led_by(0, 3);
+    cluster.run_for(1000);
+    cluster.replicas[0].holds = true;
+    cluster.core.enqueue_query(&NewEvent::new(DomainId(1), 1, vec![1])).unwrap();
+    cluster.run_for(20_000);
+    cluster.replicas[0].holds = false;
+    cluster.run_for(1000);
+    assert_eq!(cluster.core.poll_read().expect("the query has ended").1[0].state, Some(vec![0]));
+}
+
+#[test]
 fn u35_a_query_that_no_replica_has_begun_goes_to_the_next_leader() {
     let answered = (vec![1], 1);
     assert_eq!(query_across_an_election(|cluster| cluster.replicas[0].does = Does::Refuse, |_| {}), answered);
