@@ -195,6 +195,7 @@ impl CorePlan {
                 self.recovered.outcomes.last(*shard).unwrap_or(checkpoint).max(checkpoint),
             );
         }
+        doing.resume(&self.superblock.declared);
         let cores = Cores {
             doing: peers.iter().map(Mailbox::doing).collect(),
             domains: Arc::clone(&self.domains),

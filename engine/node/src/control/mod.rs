@@ -264,6 +264,7 @@ impl Control {
             ModuleNews::Switch { ask, to, follows } => {
                 self.publishing.handle_order(Order { ask, to, follows, ballot: at.ballot }, at, out);
             }
+            ModuleNews::Withdraw => self.publishing.handle_withdrawal(at, out),
             ModuleNews::Drained(pause) => self.publishing.handle_drained(pause),
             ModuleNews::Loaded(domains) => {
                 if let Some(logic) = self.logic.handle_loaded(&domains) {
