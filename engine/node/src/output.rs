@@ -141,4 +141,6 @@ pub enum StartAgain {
     From(Slot),
     /// What came of a peer's checkpoint is wrong: it is to be rebuilt (R3).
     Rebuild,
+    /// To take the checkpoint after this slot as it replays. It has skipped that one, and damaged peers need it (E26).
+    ToTake(Slot),
 }

@@ -291,7 +291,7 @@ impl ClusterWorld {
         world
     }
 
-    /// E18, E19: the same after the disk of replica 2 has hung through several checkpoints. An operator restarts it.
+    /// E18: the same after the disk of replica 2 has hung through several checkpoints. It restarts by itself (E26).
     /// True if its checkpoint was older than that of replica 0 by then.
     #[must_use]
     pub fn runs_lost_beside_a_replica_that_has_skipped(seed: u64) -> bool {
@@ -309,9 +309,35 @@ impl ClusterWorld {
         world.cluster.replicas[2].disk.stuck_log = None;
         world.pass(SECOND_NS);
         let [first, _, whole] = [0, 1, 2].map(|at| world.cluster.replicas[at].checkpoint_slot());
-        world.bounce(2);
         world.await_both_rebuilt();
         whole < first
+    }
+
+    /// E26: the same after the disk of replica 2 was full during a checkpoint. No client sends anything until it heals.
+    #[must_use]
+    pub fn runs_lost_beside_a_disk_that_was_full(seed: u64) -> ClusterWorld {
+        let mut world = ClusterWorld::aged(old_shape(), seed);
+        world.cluster.replicas[2].set_segments_left(Some(0));
+        world.run_until_acting("it lacks a checkpoint", 400_000, |world| {
+            let checkpoint = |at: usize| {
+                let gauges = world.cluster.replicas[at].cores.iter().find_map(Core::control_gauges);
+                gauges.map_or(Slot::ZERO, |gauges| gauges.checkpoint)
+            };
+            world.cluster.replicas[2].seen.checkpoints_failed > 0
+                && checkpoint(0).min(checkpoint(1)) > checkpoint(2)
+        });
+        (0..2).for_each(|at| world.down(at, Down::Power));
+        world.lose_runs_of_two();
+        world.cluster.replicas[2].set_segments_left(None);
+        for at in 0..2 {
+            world.cluster.replicas[at].mark(Quarantine::UNREADABLE);
+            world.start(at);
+        }
+        world.pass(30 * SECOND_NS);
+        let are_rebuilt = world.cluster.replicas[..2].iter().all(|replica| replica.seen.taken_over > 0);
+        hold!("healing", are_rebuilt, "E26: they wait for an operator: {}", world.state());
+        world.await_both_rebuilt();
+        world
     }
 
     fn await_a_quarantine(&mut self) {

@@ -93,10 +93,17 @@ fn e22_a_peer_that_asks_again_for_its_slots_causes_no_more_reads() {
 }
 
 #[test]
-fn e18_e19_a_replica_that_has_skipped_checkpoints_mends_two_after_its_restart() {
+fn e26_a_replica_that_has_skipped_checkpoints_mends_two_without_an_operator() {
     let mut skipped = 0;
-    each_counted_seed("e18_e19_a_replica", 0..10, |seed| {
+    each_counted_seed("e26_a_replica_that", 0..10, |seed| {
         skipped += u32::from(ClusterWorld::runs_lost_beside_a_replica_that_has_skipped(seed));
     });
     assert!(skipped >= 5 || !all_seeds(), "only {skipped} seeds have skipped a checkpoint");
+}
+
+#[test]
+fn e26_a_replica_whose_disk_was_full_mends_two_on_an_idle_cluster() {
+    each_seed("e26_a_replica_whose", 0..10, |seed| {
+        drop(ClusterWorld::runs_lost_beside_a_disk_that_was_full(seed))
+    });
 }

@@ -7,12 +7,14 @@
 //! | `gathering.rs` | what the cores report of a checkpoint |
 //! | `reports.rs` | what replicas report of their checkpoints, compared |
 //! | `activation.rs` | how one becomes the active one |
+//! | `needed.rs` | damaged peers need one that this replica has skipped |
 //! | `offers.rs` | whether this replica must take over a peer's checkpoint |
 //! | `taking_over.rs` | when it does, and from whom |
 
 mod activation;
 mod fit;
 mod gathering;
+mod needed;
 mod offers;
 mod reports;
 mod taking_over;
@@ -39,6 +41,7 @@ use crate::messages::{ActiveCheckpoint, CheckpointReport, PartFailure};
 use crate::notices::{CheckpointEnd, CheckpointFailure};
 use fit::SpaceForAll;
 use gathering::Gathering;
+use needed::Needed;
 use offers::Offers;
 use reports::Reports;
 use taking_over::Sender;
@@ -74,6 +77,7 @@ pub(crate) struct Coordinator {
     /// The active checkpoint, as it is offered to peers.
     active: Option<CheckpointRef>,
     offers: Offers,
+    needed: Needed,
     /// Told through this slot.
     chosen: Slot,
     reports: Reports,
@@ -94,7 +98,7 @@ pub(crate) struct Coordinator {
     has_fetched: bool,
     /// While it waits to be rebuilt: when it next asks for a checkpoint, and the pause before that.
     need: Option<(u64, u64)>,
-    /// This start is over: the replica starts again, from a peer's checkpoint or since what came of one is wrong.
+    /// This start is over: the replica starts again.
     start_over: bool,
     /// Its logs take nothing in this start (E14).
     is_frozen: bool,
@@ -177,6 +181,7 @@ impl Coordinator {
             entities: 0,
             is_frozen: superblock.quarantine == Some(Quarantine::UNREADABLE),
             offers,
+            needed: Needed::default(),
             changes: VecDeque::new(),
         }
     }
@@ -279,8 +284,8 @@ impl Coordinator {
             return false;
         }
         match &self.stage {
-            Stage::None if !self.ended => {}
-            Stage::Gathered { .. } => self.give_way(),
+            Stage::None if !self.ended && !self.needed.skips(slot) => {}
+            Stage::Gathered { .. } if !self.needed.skips(slot) => self.give_way(),
             _ => {
                 self.report_none(slot);
                 return false;
@@ -359,6 +364,7 @@ impl Coordinator {
             self.reports.note(from, active.slot, Some(active.digest));
         }
         self.offers.note(from, active);
+        self.needed.handle_told(from, &told);
         // Nobody tells the digest of one that is not active there but who took it.
         if digest.is_some() && active.is_none_or(|active| slot > active.slot) {
             self.offers.note_taken(from, slot);
@@ -442,6 +448,7 @@ impl Coordinator {
     pub(crate) fn handle_disconnected(&mut self, peer: ReplicaId) {
         self.connected.remove(&peer);
         self.offers.forget(peer);
+        self.needed.forget(peer);
         self.space.handle_away(peer);
         if let Stage::Fetching { from, again_at, sender, .. } = &mut self.stage
             && *from == peer

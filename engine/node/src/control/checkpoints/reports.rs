@@ -109,6 +109,12 @@ impl Reports {
         self.distinct(reported.chain(silent)) >= self.copies
     }
 
+    /// Whether enough replicas have reported a checkpoint, if this one takes it, too.
+    pub(super) fn would_agree(&self, slot: Slot) -> bool {
+        let reported = self.seen(slot).into_iter().map(|(who, _)| who);
+        self.distinct(reported.chain([self.replica])) >= self.copies
+    }
+
     /// A digest other than `own` that enough replicas reported.
     pub(super) fn agreed_against(&self, slot: Slot, own: Hash) -> Option<Hash> {
         let seen = self.seen(slot);
