@@ -33,13 +33,15 @@ fn a_changed_byte_in_an_acknowledged_record_is_named_and_nothing_is_changed() {
     let bytes = fs::read(&segment).expect("the first segment");
     let wanted = (key + 20).to_le_bytes();
     let at = bytes.windows(16).position(|window| window == wanted).expect("the event's key in the log");
-    flip(&segment, at);
+    // A start would correct one (E24).
+    let turn_two_bits = || (at..at + 2).for_each(|byte| flip(&segment, byte));
+    turn_two_bits();
     let damaged = fs::read(&segment).expect("the first segment");
     for _ in 0..2 {
         refused(&site.run("serve", &[]), 4, &["acknowledged data is lost", "log 0", "segment 0", "offset"]);
     }
     assert!(fs::read(&segment).expect("the first segment") == damaged, "a refused start changed the log");
-    flip(&segment, at);
+    turn_two_bits();
     let engine = site.start();
     let mut client = engine.client();
     assert_eq!(quantities_of(&mut client, &[1]), [40], "mended, everything is there");

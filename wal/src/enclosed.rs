@@ -29,9 +29,9 @@ impl<'a> Enclosed<'a> {
     /// None if it is no such payload.
     #[must_use]
     pub fn parse(payload: &'a [u8]) -> Option<Enclosed<'a>> {
-        let (length, rest) = payload.split_first_chunk()?;
-        let (shards, mut rest) = rest.split_first_chunk()?;
-        let accept: &[u8] = rest.split_off(..usize::try_from(u64::from_le_bytes(*length)).ok()?)?;
+        let accept: &[u8] = Enclosed::accept_in(payload)?;
+        let (shards, rest) = payload[8..].split_first_chunk()?;
+        let mut rest: &[u8] = &rest[accept.len()..];
         let mut stripes: Vec<(StripeId, &[u8])> = Vec::new();
         for named in Accept::parse(accept).ok()?.manifest.stripes {
             if u64::from_le_bytes(*shards).checked_shr(named.id.shard.0.into())? & 1 == 1 {
@@ -39,6 +39,12 @@ impl<'a> Enclosed<'a> {
             }
         }
         rest.is_empty().then_some(Enclosed { accept, stripes })
+    }
+
+    /// The accept alone, whatever follows it.
+    pub(crate) fn accept_in(payload: &[u8]) -> Option<&[u8]> {
+        let length = usize::try_from(u64::from_le_bytes(*payload.first_chunk()?)).ok()?;
+        payload.get(16..)?.get(..length)
     }
 
     /// Its record, without the header.

@@ -351,17 +351,29 @@ impl RecordHeader {
         self.packed && matches!(self.entry, Entry::Accept { .. })
     }
 
-    /// Whether a block that begins no whole record was written as such an accept, at this offset. Each sign has a
+    /// Whether a block that begins no whole record was written as a record's first one, at this offset. Each sign has a
     /// second one, because any field may be the damaged one.
-    pub(crate) fn was_enclosing(identity: &LogIdentity, offset: u64, block: &[u8]) -> bool {
+    pub(crate) fn was_written_at(identity: &LogIdentity, offset: u64, block: &[u8]) -> bool {
         let (raw, _) = RawHeader::ref_from_prefix(block).expect("a block is longer than a header");
         let places = [
             raw.magic.get() == MAGIC,
             raw.offset.get() == offset,
             raw.segment.get() == identity.segment_of(offset).0,
         ];
-        places.into_iter().filter(|is_right| *is_right).count() >= 2
+        places.into_iter().filter(|is_right| *is_right).count() >= 2 && block != &BLANK[..block.len()]
+    }
+
+    /// The same for an accept with its stripes.
+    pub(crate) fn was_enclosing(identity: &LogIdentity, offset: u64, block: &[u8]) -> bool {
+        let (raw, _) = RawHeader::ref_from_prefix(block).expect("a block is longer than a header");
+        RecordHeader::was_written_at(identity, offset, block)
             && (raw.version.get() == VERSION_PACKED || raw.kind == 2 && raw.version.get() != VERSION)
+    }
+
+    /// The length of the record that begins with this block, if its header is right about that.
+    pub(crate) fn claimed_bytes(block: &[u8]) -> usize {
+        let (raw, _) = RawHeader::ref_from_prefix(block).expect("a block is longer than a header");
+        BlockBuffer::record_bytes((raw.payload_bytes.get() as usize).min(PAYLOAD_BYTES_MAX))
     }
 
     /// Writes this header in front of the buffer's payload and returns the checksum, which is computed here.
@@ -665,7 +677,8 @@ struct RawHeader {
 const MAGIC: u32 = u32::from_le_bytes(*b"ASZR");
 const VERSION: u16 = 1;
 const VERSION_PACKED: u16 = 2;
-const CHECKSUM_AT: usize = 8;
+pub(crate) const CHECKSUM_AT: usize = 8;
+pub(crate) const PAYLOAD_BYTES_AT: usize = core::mem::offset_of!(RawHeader, payload_bytes);
 static BLANK: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
 const _: () = assert!(size_of::<RawHeader>() == RECORD_HEADER_BYTES, "the table above is the layout");
@@ -702,7 +715,7 @@ fn word_of(hash: Hash) -> u64 {
 }
 
 /// crc32c over the cluster id, the record key and the record with its checksum field taken as zero.
-fn checksum_of(identity: &LogIdentity, record: &[u8]) -> u32 {
+pub(crate) fn checksum_of(identity: &LogIdentity, record: &[u8]) -> u32 {
     let mut crc = crc32c::crc32c(&identity.cluster.0.to_le_bytes());
     crc = crc32c::crc32c_append(crc, &identity.record_key.to_le_bytes());
     crc = crc32c::crc32c_append(crc, &record[..CHECKSUM_AT]);

@@ -5,6 +5,9 @@ use assize_wire::limits::SHARDS_MAX;
 /// The unit of alignment and of atomic replacement: everything on the device starts and ends at a multiple.
 pub const BLOCK_BYTES: usize = 4096;
 
+/// What a disk writes atomically.
+pub(crate) const SECTOR_BYTES: usize = 512;
+
 /// Bytes of the header at the front of every record.
 pub const RECORD_HEADER_BYTES: usize = 128;
 

@@ -22,7 +22,7 @@ use assize_wire::canary::{self, Canary};
 use zerocopy::IntoBytes;
 
 use crate::block::Block;
-use crate::limits::BLOCK_BYTES;
+use crate::limits::{BLOCK_BYTES, SECTOR_BYTES};
 use crate::operation::{
     Completion, Device, DeviceError, Done, Operation, OperationId, SegmentId, SegmentReader, Zeros,
 };
@@ -490,6 +490,3 @@ fn is_at_leisure(operation: &Operation) -> bool {
 
 /// Zeros at leisure take so many times as long as anything else.
 const LEISURE_STEPS: u64 = 8;
-
-/// What a disk writes atomically.
-const SECTOR_BYTES: usize = 512;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::block::{Block, BlockBuffer};
-use crate::header::{LogIdentity, RecordFault, RecordHeader};
+use crate::header::{CHECKSUM_AT, LogIdentity, RecordFault, RecordHeader, checksum_of};
 use crate::limits::RECORD_HEADER_BYTES;
 use crate::log::{ReadRecord, check_record_or};
 use crate::packing::{pack, unpack};
@@ -41,11 +41,7 @@ impl Salvage {
     pub fn guess(&self, blocks: &[u8]) -> Option<BlockBuffer> {
         let mut stored = self.stored(blocks)?.to_vec();
         let syndrome = self.sealed(copy(&stored)).err()?;
-        // A wrong last bit changes a CRC by its polynomial, and each earlier one by one more shift of that.
-        let changes =
-            core::iter::successors(Some(CRC32C), |change| Some((change >> 1) ^ (CRC32C * (change & 1))));
-        let bits = (0..8 * (self.header.record_bytes() - RECORD_HEADER_BYTES)).rev();
-        let (bit, _) = bits.zip(changes).find(|(_, change)| *change == syndrome)?;
+        let bit = bit_of(syndrome, self.header.record_bytes() - RECORD_HEADER_BYTES)?;
         *stored.get_mut(bit / 8)? ^= 1 << (bit % 8);
         self.sealed(copy(&stored)).ok()
     }
@@ -106,6 +102,24 @@ pub fn check_or_correct(
     check_record_or(identity, offset, blocks, |header, blocks| {
         Salvage { identity: *identity, header }.corrected(blocks)
     })
+}
+
+/// The bit of a whole record, header included, that would explain its wrong checksum. It is a guess, too.
+pub(crate) fn suspect_bit(identity: &LogIdentity, record: &[u8]) -> Option<usize> {
+    let stored = u32::from_le_bytes(*record[CHECKSUM_AT..].first_chunk()?);
+    match stored ^ checksum_of(identity, record) {
+        0 => None,
+        syndrome if syndrome.is_power_of_two() => Some(8 * CHECKSUM_AT + syndrome.trailing_zeros() as usize),
+        syndrome => bit_of(syndrome, record.len()),
+    }
+}
+
+/// The bit among the last so many `bytes` that changes their CRC by `syndrome`.
+fn bit_of(syndrome: u32, bytes: usize) -> Option<usize> {
+    // A wrong last bit changes a CRC by its polynomial, and each earlier one by one more shift of that.
+    let changes =
+        core::iter::successors(Some(CRC32C), |change| Some((change >> 1) ^ (CRC32C * (change & 1))));
+    (0..8 * bytes).rev().zip(changes).find(|(_, change)| *change == syndrome).map(|(bit, _)| bit)
 }
 
 /// The polynomial, with its bits reversed.

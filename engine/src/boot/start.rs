@@ -33,7 +33,7 @@ use super::journals;
 use super::logic::{self, Logic};
 use super::peers::{Peers, identity};
 use super::ports::{Ports, ToPeers, check_exposed};
-use super::recover::recover;
+use super::recover::{recover, repair};
 use super::replay::{ReplayPlan, Replayer};
 use crate::config::{Agreed, AgreedError, Config, ConfigFile};
 use crate::doctor;
@@ -205,7 +205,7 @@ impl Replica {
 /// `rehearsal` the replica commits that fault, to see what the cluster makes of it.
 ///
 /// # Errors
-/// [`BootError`]: nothing was changed but, at most, what recovery repairs of the superblock.
+/// [`BootError`]: nothing was changed but, at most, what recovery repairs.
 pub fn start(
     file: &ConfigFile,
     domains: impl Into<Arc<DomainRegistry>>,
@@ -329,10 +329,11 @@ fn recover_and_run(
         tracing::info!(log = log.log.0, records, end, decision = ?log.decision, segments_skipped, "log read");
     }
     warn_of_damage(&recovered, &found.superblock);
+    repair(&directory, &recovered)?;
     if let Some(checkpoint) = &recovered.checkpoint {
         tracing::info!(slot = checkpoint.at.slot.0, "starting from the checkpoint after this slot");
     }
-    // Nothing was written yet, and what is from now on an older program may misread (V4).
+    // Nothing new was written yet, and what is from now on an older program may misread (V4).
     let locked = agreed.locked(needs.max(has.lowest).max(lock_of(&found.superblock.parameters)));
     let begun = begin(&directory, found, &recovered, config, locked, drained)?;
     let mut config = config.clone();

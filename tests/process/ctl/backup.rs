@@ -191,6 +191,8 @@ fn what_is_not_to_be_relied_upon_is_neither_kept_nor_restored() {
     let stripe = records.iter().find(|record| record["kind"] == "stripe").expect("a stripe");
     let segment = format!("log-{:05}/segment-{:016x}", number(stripe, "log"), number(stripe, "segment"));
     flip(&data.join(&segment), number(stripe, "offset") + 200);
+    refused(&take, 4, "A start may repair this");
+    flip(&data.join(&segment), number(stripe, "offset") + 201);
     refused(&take, 4, "acknowledged data is lost");
     let listed = ctl_document(&["backup", "list", backups], 0);
     assert_eq!(listed.as_array().map(Vec::len), Some(1), "what was refused was left behind: {listed}");

@@ -104,7 +104,8 @@ fn a_byte_that_changed_is_found_and_left_as_it_is() {
     let stripe = records.iter().find(|record| record["kind"] == "stripe").expect("a stripe");
     let number = |name: &str| stripe[name].as_u64().expect("a number");
     let segment = data.join(format!("log-{:05}/segment-{:016x}", number("log"), number("segment")));
-    flip(&segment, number("offset") + 100);
+    // A start would correct one bit (E24).
+    (100..102).for_each(|byte| flip(&segment, number("offset") + byte));
     let before = bytes_below(&data);
     let verdict = ctl_document(&["wal", "verify", "--data", path(&data)], 11);
     assert!(

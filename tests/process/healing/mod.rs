@@ -3,6 +3,7 @@
 mod backups;
 mod bad_blocks;
 pub(crate) mod limits;
+mod log_end;
 
 use std::path::Path;
 

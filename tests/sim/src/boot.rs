@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use assize_node::boot::{InTurn, LateLoad, SlotReader, begin_incarnation};
 use assize_node::{CoreMessage, ReplayedSlot, ToControl};
-use assize_wal::recovery::{RecoveredSlot, RecoveryError};
+use assize_wal::recovery::{Corrected, RecoveredSlot, RecoveryError};
 use assize_wal::superblock::{SuperblockStore, find};
 use assize_wal::{DeviceError, SegmentReader};
 use assize_wire::{CoreId, LogId};
@@ -54,6 +54,9 @@ impl Replica {
             }
             let recovered = recovered?;
             let device = &mut self.disk.device;
+            for Corrected { location, blocks } in &recovered.corrected {
+                device.write_durably(location.log, location.segment, location.offset, blocks);
+            }
             let cores = (0..self.shape.cores() as u16).map(CoreId);
             let mut store = SuperblockStore::new(found);
             store.handle_update(|superblock| begin_incarnation(superblock, &recovered, cores));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use assize_wal::operation::DeviceError;
-use assize_wal::{Block, OperationId, SegmentId, SegmentReader};
+use assize_wal::{Block, OperationId, RecordLocation, SegmentId, SegmentReader};
 use assize_wire::LogId;
 use core::fmt;
 use zerocopy::IntoBytes;
@@ -99,25 +99,62 @@ impl DataDirectory {
 
     /// Writes one copy of the superblock and flushes it, name included. For boot: it blocks.
     pub fn write_superblock(&self, copy: u8, blocks: &[Block]) -> Result<(), DeviceError> {
-        let (place, id) = (Place::Superblock(copy), self.operation());
+        let place = Place::Superblock(copy);
         let path = place.path(&self.root);
         let write = || {
             if !path.exists() {
                 self.tell(|| DiskEvent::Named { place, bytes: 0 });
             }
             let file = outlast(|| direct_options().create(true).truncate(false).open(&path))?;
-            let bytes = blocks.as_bytes();
-            self.tell(|| DiskEvent::WriteSubmitted { id, place, offset: 0, bytes: bytes.to_vec() });
-            file.write_all_at(bytes, 0)?;
-            self.tell(|| DiskEvent::WriteCompleted { id, durable: false });
-            self.tell(|| DiskEvent::FlushSubmitted { id, place });
-            file.sync_all()?;
-            self.tell(|| DiskEvent::FlushCompleted { id });
+            self.write_and_flush(&file, place, 0, blocks)?;
             sync_directory(&self.root)?;
             self.tell(|| DiskEvent::NameDurable { place });
             Ok(())
         };
         write().map_err(|error| device_error(&error, "writing", &path))
+    }
+
+    /// Writes a record over its damaged self, and flushes it. For boot: it blocks.
+    pub fn rewrite(&self, location: RecordLocation, blocks: &[Block]) -> Result<(), DeviceError> {
+        let RecordLocation { log, segment, offset, .. } = location;
+        let place = Place::Segment(log, segment);
+        let path = place.path(&self.root);
+        let write =
+            || self.write_and_flush(&outlast(|| direct_options().open(&path))?, place, offset, blocks);
+        write().map_err(|error| device_error(&error, "repairing", &path))
+    }
+
+    /// Copies these records into a file of [`CUT_OFF_FOLDER`], durably, before the log writes over them.
+    pub fn keep_cut_off(&self, name: &str, records: &[RecordLocation]) -> Result<(), DeviceError> {
+        let mut blocks: Vec<Block> = Vec::new();
+        for record in records {
+            let from = blocks.len();
+            blocks.resize(from + record.bytes as usize / assize_wal::BLOCK_BYTES, Block::ZERO);
+            read_segment(&self.root, record.log, record.segment, record.offset, &mut blocks[from..])?;
+        }
+        let folder = self.root.join(CUT_OFF_FOLDER);
+        let path = folder.join(name);
+        let write = || {
+            create_folder(&folder)?;
+            let file = outlast(|| direct_options().create(true).truncate(true).open(&path))?;
+            file.write_all_at(blocks.as_bytes(), 0)?;
+            file.sync_all()?;
+            sync_directory(&folder)?;
+            sync_directory(&self.root)
+        };
+        write().map_err(|error| device_error(&error, "writing", &path))
+    }
+
+    fn write_and_flush(&self, file: &File, place: Place, offset: u64, blocks: &[Block]) -> io::Result<()> {
+        let id = self.operation();
+        let bytes = blocks.as_bytes();
+        self.tell(|| DiskEvent::WriteSubmitted { id, place, offset, bytes: bytes.to_vec() });
+        file.write_all_at(bytes, offset)?;
+        self.tell(|| DiskEvent::WriteCompleted { id, durable: false });
+        self.tell(|| DiskEvent::FlushSubmitted { id, place });
+        file.sync_all()?;
+        self.tell(|| DiskEvent::FlushCompleted { id });
+        Ok(())
     }
 
     fn operation(&self) -> OperationId {
@@ -281,6 +318,9 @@ pub const BACKUP_FILE: &str = "backup.json";
 
 /// Where a backup that is being taken has names of its own for segments.
 pub const PINNED_FOLDER: &str = "pinned";
+
+/// Where a start keeps damaged records that it has cut off a log (E25).
+pub const CUT_OFF_FOLDER: &str = "cut-off";
 
 /// Numbers from here on name for a tracer what boot does; devices and the superblock count from 1.
 const BLOCKING_OPERATIONS: u64 = 1 << 63;

@@ -4,8 +4,9 @@
 //! 1. [`crate::superblock::find`] the superblock.
 //! 2. [`recover`]: every log is flushed, then scanned; the tables decide; a loss refuses the start. A start scans only
 //!    the logs of stripes whole, and the others by [`skim_log`].
-//! 3. The new incarnation and [`Recovered::cuts`] go into the superblock by one update. Only then
-//! 4. logs are opened with their [`Recovered::start`] and may append.
+//! 3. [`Recovered::corrected`] is written, and the bytes of [`Recovered::cut_off`] are kept.
+//! 4. The new incarnation and [`Recovered::cuts`] go into the superblock by one update. Only then
+//! 5. logs are opened with their [`Recovered::start`] and may append.
 //!
 //! A second crash, which the cuts are for:
 //! 1. Incarnation 1 has groups A and B in flight and crashes. A is missing, B is whole on the disk.
@@ -31,6 +32,7 @@ mod decisions;
 mod evidence;
 mod gap;
 mod kept;
+mod log_end;
 mod report;
 mod scan;
 mod skim;
@@ -50,6 +52,7 @@ pub use checkpoint::{
 pub use decisions::{LogDecision, SlotDecision};
 pub use gap::{Gap, GapIn};
 pub use kept::KeptSlot;
+pub use log_end::{BrokenEnd, Corrected};
 pub use report::{Loss, RecoveryError};
 pub use scan::{LogScan, ScannedRecord};
 pub use slots::{Damage, DamagedSlot, RecoveredSlot};
@@ -61,6 +64,7 @@ use crate::operation::{SegmentId, SegmentReader};
 use crate::outcome_index::OutcomeIndex;
 use crate::superblock::{LogCut, Quarantine, Remembered, Superblock};
 use evidence::Evidence;
+use scan::Reading;
 use slots::Walked;
 
 /// Whether what is lost can be repaired.
@@ -76,6 +80,14 @@ pub enum Peers {
 }
 
 impl Peers {
+    /// Whether the replica has no peer now, whatever it has had.
+    #[must_use]
+    pub fn are_absent(self, superblock: &Superblock) -> bool {
+        let list = superblock.list.as_ref();
+        !self.are_some()
+            || list.is_some_and(|list| list.summary().is_alone() && list.member(superblock.replica).is_some())
+    }
+
     fn are_some(self) -> bool {
         matches!(self, Peers::Some { .. })
     }
@@ -188,6 +200,10 @@ pub struct Recovered {
     pub mark: Mark,
     /// The highest ballot seen anywhere, the promise in the superblock included (P3).
     pub ballot_max: Ballot,
+    /// Records that count, and have one wrong bit on the disk (E24).
+    pub corrected: Vec<Corrected>,
+    /// The ends of logs that may hold the accept of a slot above the accepted ones. Only without peers (E25).
+    pub cut_off: Vec<BrokenEnd>,
     /// Where published outcomes lie (L9).
     pub outcomes: OutcomeIndex,
 }
@@ -370,8 +386,15 @@ pub fn judge(
         damaged: walked.damaged,
         stripes: walked.stripes,
         ballot_max: evidence.ballot_max,
+        corrected: scans.iter().flat_map(|scan| scan.corrected.iter().cloned()).collect(),
+        cut_off: if peers.are_absent(superblock) { cut_off(&scans, through) } else { Vec::new() },
         outcomes,
     })
+}
+
+fn cut_off(scans: &[LogScan], accepted_through: Slot) -> Vec<BrokenEnd> {
+    let ends = scans.iter().filter_map(|scan| scan.broken_end.as_ref());
+    ends.filter(|end| end.accepts_through > accepted_through).cloned().collect()
 }
 
 fn torn_before(scans: &[LogScan], slot: &DamagedSlot) -> Option<RecordLocation> {
@@ -415,7 +438,7 @@ pub fn scan_log(
     log: LogId,
     peers: Peers,
 ) -> Result<LogScan, RecoveryError> {
-    read_log(reader, superblock, log, peers, false)
+    read_log(reader, superblock, log, peers, Reading::default())
 }
 
 /// The same for a start, of a log without stripes and accepts. Below the cut it reads the contents of segments instead
@@ -429,7 +452,24 @@ pub fn skim_log(
     log: LogId,
     peers: Peers,
 ) -> Result<LogScan, RecoveryError> {
-    read_log(reader, superblock, log, peers, true)
+    read_log(reader, superblock, log, peers, Reading { skims: true, ..Reading::default() })
+}
+
+/// As [`scan_log`], or if it `skims` as [`skim_log`]. It also looks at what follows the chain's end, and corrects one
+/// wrong bit in any record of a replica without peers (E24, E25).
+///
+/// # Errors
+/// The device failed.
+pub fn examine_log(
+    reader: &mut dyn SegmentReader,
+    superblock: &Superblock,
+    log: LogId,
+    peers: Peers,
+    skims: bool,
+) -> Result<LogScan, RecoveryError> {
+    // A log that a start may skim holds no accept, so a replay makes its end again.
+    let reading = Reading { skims, repairs: peers.are_absent(superblock), examines_end: !skims };
+    read_log(reader, superblock, log, peers, reading)
 }
 
 fn read_log(
@@ -437,7 +477,7 @@ fn read_log(
     superblock: &Superblock,
     log: LogId,
     peers: Peers,
-    may_skim: bool,
+    reading: Reading,
 ) -> Result<LogScan, RecoveryError> {
     let identity = LogIdentity {
         cluster: superblock.cluster,
@@ -452,6 +492,6 @@ fn read_log(
         identity,
         superblock.cut(log),
         goes_on_behind_gaps,
-        may_skim && !goes_on_behind_gaps,
+        Reading { skims: reading.skims && !goes_on_behind_gaps, ..reading },
     )?)
 }

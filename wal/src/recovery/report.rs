@@ -31,6 +31,11 @@ pub enum Loss {
         /// The block.
         fault: RecordFault,
     },
+    /// A record has one wrong bit. Only those report it who cannot write the record again (E24).
+    WrongBit {
+        /// The record.
+        at: RecordLocation,
+    },
     /// A segment of a log is not there.
     Segment {
         /// Its beginning; `bytes` is 0.
@@ -123,6 +128,7 @@ impl fmt::Display for Loss {
                 "log {} can be read to segment {}, offset {} only: {fault}. What was acknowledged last may lie there",
                 at.log, at.segment, at.offset
             ),
+            Loss::WrongBit { at } => write!(f, "the record at {at} has one wrong bit"),
             Loss::Segment { at } => write!(f, "segment {} of log {} is not there", at.segment, at.log),
             Loss::Accept { slot, mark, marked_by: Some(at), .. } if *slot <= mark.slot => {
                 write!(f, "the accept of slot {slot} is missing; the record at {at} says {mark} was accepted")

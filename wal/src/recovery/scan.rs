@@ -14,6 +14,7 @@ use assize_wire::canary::{self, Canary};
 use super::RecoveredLog;
 use super::decisions::{LogDecision, LogInput, Remains};
 use super::gap::{Gap, unwritten};
+use super::log_end::{BrokenEnd, Corrected};
 use super::window::Window;
 use crate::block::BlockBuffer;
 use crate::header::{Entry, LogIdentity, Mark, RecordFault, RecordHeader, RecordLocation};
@@ -64,6 +65,21 @@ pub struct LogScan {
     pub skipped: Vec<SegmentId>,
     /// The first segment of each of those tomes (G48).
     pub tomes: Vec<SegmentId>,
+    /// Records of the chain that have one wrong bit on the disk. Only after [`super::examine_log`].
+    pub corrected: Vec<Corrected>,
+    /// What follows where the chain first breaks, at or above the cut. Only after [`super::examine_log`].
+    pub broken_end: Option<BrokenEnd>,
+}
+
+/// How a log is read.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Reading {
+    /// Contents are read instead of old segments (G20).
+    pub(super) skims: bool,
+    /// One wrong bit does not break the chain (E24).
+    pub(super) repairs: bool,
+    /// What follows a break is looked at (E25).
+    pub(super) examines_end: bool,
 }
 
 /// A whole record.
@@ -86,6 +102,27 @@ impl ScannedRecord {
     pub(super) fn of_header(identity: &LogIdentity, header: RecordHeader) -> ScannedRecord {
         let location = identity.location(header.offset, header.record_bytes() as u32);
         ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default(), omitted: 0 }
+    }
+
+    /// The record of these bytes, which have passed the header's check.
+    pub(super) fn of_bytes(
+        identity: &LogIdentity,
+        header: RecordHeader,
+        record: &[u8],
+    ) -> Result<ScannedRecord, RecordFault> {
+        let payload = &record[RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + header.payload_bytes as usize];
+        let (payload, enclosed) = match header.encloses() {
+            false => (payload, Box::default()),
+            true => {
+                let all = crate::enclosed::Enclosed::parse(payload).ok_or(RecordFault::Packing)?;
+                if all.stripes.iter().any(|(id, bytes)| assize_lanes::hash(bytes) != id.hash.0) {
+                    return Err(RecordFault::StripeHash);
+                }
+                (all.accept, all.stripes.iter().map(|(id, _)| *id).collect())
+            }
+        };
+        let payload = if keeps_payload(&header.entry) { Box::from(payload) } else { Box::default() };
+        Ok(ScannedRecord { payload, enclosed, ..ScannedRecord::of_header(identity, header) })
     }
 }
 
@@ -186,14 +223,14 @@ impl LogScan {
 }
 
 /// Scans one log; with `peers` to its very end, whatever is missing.
-/// If it `skims`, it reads contents instead of segments.
 pub(super) fn scan(
     reader: &mut dyn SegmentReader,
     identity: LogIdentity,
     cut: Option<LogCut>,
     peers: bool,
-    skims: bool,
+    reading: Reading,
 ) -> Result<LogScan, DeviceError> {
+    let skims = reading.skims;
     let sizes: Vec<(SegmentId, u64)> = reader.segments(identity.log)?;
     let found: Vec<SegmentId> = sizes.iter().map(|(id, _)| *id).collect();
     let first_segment = match cut {
@@ -228,15 +265,18 @@ pub(super) fn scan(
         skims,
         skipped: Vec::new(),
         tomes: Vec::new(),
+        corrected: Vec::new(),
+        broken_end: None,
     };
     if skims {
         scanner.skim(&mut scan, &sizes);
     }
     scan.resume_at = scan.end.offset;
-    scanner.follow_chain(&mut scan);
+    scanner.follow_chain(&mut scan, reading);
     if !peers {
         scan.resume_at = scan.end.offset;
         scanner.look_beyond(&mut scan);
+        scanner.note_broken_end(&mut scan, reading);
     }
     Ok(scan)
 }
@@ -263,12 +303,16 @@ struct Readable {
 }
 
 impl Scanner<'_> {
-    fn follow_chain(&mut self, scan: &mut LogScan) {
+    fn follow_chain(&mut self, scan: &mut LogScan, reading: Reading) {
         let mut incarnation = scan.records.last().map_or(Incarnation(0), |record| record.header.incarnation);
         // The second copy that must stand at the end of the chain: its checksum follows from the first copy.
         let mut twin: Option<(u64, u32)> = None;
         loop {
-            match self.next_record(scan.end, incarnation) {
+            let next = match self.next_record(scan.end, incarnation) {
+                Err(fault) if reading.repairs => self.corrected_record(scan, incarnation).ok_or(fault),
+                next => next,
+            };
+            match next {
                 Ok(record) => {
                     let header = record.header;
                     incarnation = header.incarnation;
@@ -299,6 +343,9 @@ impl Scanner<'_> {
                     }
                     scan.fault = fault;
                     self.note_spoiled(scan);
+                    if scan.peers {
+                        self.note_broken_end(scan, reading);
+                    }
                     let Some(record) = self.look_behind(scan, incarnation) else { return };
                     incarnation = record.header.incarnation;
                     scan.end = LogEnd { offset: record.header.offset, checksum: record.header.previous };
@@ -312,6 +359,24 @@ impl Scanner<'_> {
                 }
             }
         }
+    }
+
+    fn note_broken_end(&mut self, scan: &mut LogScan, reading: Reading) {
+        let is_above_cut = self.cut.is_none_or(|cut| scan.end.offset >= cut.offset);
+        if reading.examines_end && is_above_cut && scan.broken_end.is_none() {
+            scan.broken_end = self.broken_end(scan);
+        }
+    }
+
+    /// None unless they lie within one segment that is there, and can be read.
+    pub(super) fn bytes_at(&mut self, offset: u64, bytes: usize) -> Option<&[u8]> {
+        let identity = self.window.identity;
+        let segment = identity.segment_of(offset);
+        let fits = offset + bytes as u64 <= identity.start_of(segment.next());
+        if !fits || self.segments.binary_search(&segment).is_err() {
+            return None;
+        }
+        self.window.get(self.reader, offset, bytes).ok()
     }
 
     /// Where the chain breaks, an accept that has no twin may have decayed (L12).
@@ -482,23 +547,10 @@ impl Scanner<'_> {
         let fault = header.check(&identity, record).err();
         let corrected: Option<BlockBuffer> = fault.map(correct).transpose()?;
         let record: &[u8] = corrected.as_ref().map_or(record, BlockBuffer::as_blocks_bytes);
-        let payload = &record[RECORD_HEADER_BYTES..RECORD_HEADER_BYTES + header.payload_bytes as usize];
-        let (payload, enclosed) = match header.encloses() {
-            false => (payload, Box::default()),
-            true => {
-                let all = crate::enclosed::Enclosed::parse(payload).ok_or(RecordFault::Packing)?;
-                if all.stripes.iter().any(|(id, bytes)| assize_lanes::hash(bytes) != id.hash.0) {
-                    return Err(RecordFault::StripeHash);
-                }
-                (all.accept, all.stripes.iter().map(|(id, _)| *id).collect())
-            }
-        };
-        let payload = if keeps_payload(&header.entry) { Box::from(payload) } else { Box::default() };
-        let record = ScannedRecord { payload, enclosed, ..ScannedRecord::of_header(&identity, header) };
-        Ok(Readable { record, corrected: fault })
+        Ok(Readable { record: ScannedRecord::of_bytes(&identity, header, record)?, corrected: fault })
     }
 
-    fn least_incarnation(&self, offset: u64, incarnation: Incarnation) -> Incarnation {
+    pub(super) fn least_incarnation(&self, offset: u64, incarnation: Incarnation) -> Incarnation {
         match self.cut {
             Some(cut) if offset >= cut.offset => incarnation.max(cut.incarnation),
             _ => incarnation,

@@ -14,7 +14,7 @@ use crate::acceptor::peers;
 use crate::common::{LOGS, Replica, identity};
 
 /// A replica that has accepted one small slot, and the payload of that accept.
-fn with_small_slot() -> (Replica, Vec<u8>) {
+pub(crate) fn with_small_slot() -> (Replica, Vec<u8>) {
     let mut replica = Replica::format(1);
     let Replica { device, logs, .. } = &mut replica;
     let log = logs.get_mut(&LOGS[0]).unwrap();

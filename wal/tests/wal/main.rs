@@ -15,6 +15,7 @@ mod journal;
 #[path = "common/journaled.rs"]
 mod journaled;
 mod lazy_log;
+mod log_end;
 mod peers;
 mod rules;
 mod scrub;

@@ -23,7 +23,7 @@ use alloc::vec::Vec;
 
 use assize_consensus::{DocketStart, LogTip};
 use assize_wal::log::LogConfig;
-use assize_wal::recovery::{LogScan, Peers, RecoveryError, scan_log, skim_log};
+use assize_wal::recovery::{LogScan, Peers, RecoveryError, examine_log, scan_log, skim_log};
 use assize_wal::{LogIdentity, Mark, OutcomeIndex, RecordLocation, Recovered, SegmentReader, Superblock};
 use assize_wire::accept::Accept;
 use assize_wire::manifest::Ordered;
@@ -142,7 +142,8 @@ pub fn peers_of(replicas: u8, superblock: &Superblock) -> Peers {
     }
 }
 
-/// Reads a log as a start does: one of stripes whole, and any other by the contents of its old segments (G20).
+/// Reads a log as a start does: one of stripes whole, and any other by the contents of its old segments (G20). A
+/// replica without peers also corrects wrong bits, and looks at what it cuts off (E24, E25).
 ///
 /// # Errors
 /// The device failed.
@@ -152,7 +153,11 @@ pub fn scan_at_start(
     log: LogId,
     peers: Peers,
 ) -> Result<LogScan, RecoveryError> {
-    let read = if LogIds::are_stripes(log) { scan_log } else { skim_log };
+    let skims = !LogIds::are_stripes(log);
+    if peers.are_absent(superblock) {
+        return examine_log(reader, superblock, log, peers, skims);
+    }
+    let read = if skims { skim_log } else { scan_log };
     read(reader, superblock, log, peers)
 }
 
@@ -166,11 +171,9 @@ pub fn recover_by<E>(
     superblock: &Superblock,
     mut recover: impl FnMut(Peers) -> Result<Recovered, E>,
 ) -> Result<Recovered, E> {
-    let recovered = recover(peers_of(replicas, superblock))?;
-    let is_alone = superblock
-        .list
-        .as_ref()
-        .is_some_and(|list| list.summary().is_alone() && list.member(superblock.replica).is_some());
+    let peers = peers_of(replicas, superblock);
+    let recovered = recover(peers)?;
+    let is_alone = peers.are_absent(superblock);
     if is_alone && !recovered.damaged.is_empty() { recover(Peers::None) } else { Ok(recovered) }
 }
 

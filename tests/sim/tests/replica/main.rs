@@ -9,6 +9,7 @@ mod duplicates;
 mod flips;
 mod former_cores;
 mod load;
+mod log_end;
 mod memory;
 mod one_request;
 mod readers;

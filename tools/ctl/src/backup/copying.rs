@@ -159,6 +159,9 @@ pub(super) fn copy(
                     }
                     return Err(damaged);
                 }
+                if !runs {
+                    warn_of_cut_off(&copier, &copy);
+                }
                 let Copier { shared_bytes, copied_bytes, .. } = copier;
                 return Ok((Copied { bytes, shared_bytes, copied_bytes }, copy, recovered));
             }
@@ -177,6 +180,18 @@ pub(super) fn copy(
         }
     }
     Err(lost.unwrap_or(BackupError::NeverStill { attempts: ATTEMPTS_MAX }.into()))
+}
+
+/// The copy ends with the last whole record, so only the replica can tell whether a damaged slot follows (E25).
+fn warn_of_cut_off(copier: &Copier, copy: &Replica) {
+    let source = Replica {
+        directory: copier.source(),
+        superblock: copy.superblock.clone(),
+        agreed: copy.agreed.clone(),
+    };
+    if let Some(cut_off) = source.recover_as_start().as_ref().and_then(crate::stopped::cut_off) {
+        assize_tools::aside::say(format_args!("assizectl: {cut_off}. The backup ends below it"));
+    }
 }
 
 /// Whether segments that `before` names may have been given up since.

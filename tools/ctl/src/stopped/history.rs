@@ -10,7 +10,7 @@ use assize_wire::submitters::{self, Submitter};
 use serde_json::{Value, json};
 
 use super::replay::or_absent;
-use super::{Lacking, Replica, ended, entity};
+use super::{Replica, ended, entity};
 use crate::cli::HistoryCommand;
 use crate::exit::{Ended, Exit};
 use crate::print::{Printer, on_one_line};
@@ -77,7 +77,7 @@ pub(crate) fn history(
             format!("no event changed it from slot {} through {}", from.next(), states.slot())
         })?;
     }
-    ended(&replica, Lacking::of(&recovered, &replica.agreed), command.to)
+    ended(&replica, &recovered, command.to)
 }
 
 /// An event that changed the entity.

@@ -36,7 +36,8 @@ use assize_wal::follow::read_record;
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::outcome_index::OutcomeChunk;
 use assize_wal::recovery::{
-    AcceptRead, DamagedSlot, LogScan, Peers, Recovered, RecoveryError, flush_logs, judge, scan_log, skim_log,
+    AcceptRead, DamagedSlot, LogScan, Loss, Peers, Recovered, RecoveryError, examine_log, flush_logs, judge,
+    scan_log, skim_log,
 };
 use assize_wal::{LogIdentity, ReadFault, ReadRecord, SegmentReader, Superblock};
 use assize_wire::stripe::Stripe;
@@ -65,8 +66,29 @@ pub(crate) fn scan_without_old_outcomes(
     log: LogId,
     peers: Peers,
 ) -> Result<LogScan, RecoveryError> {
-    let scan: Scan = if assize_node::LogIds::purpose(log) == "outcomes" { skim_log } else { scan_log };
+    let scan: Scan = match assize_node::LogIds::purpose(log) {
+        "outcomes" => skim_log,
+        "stripes" => examine_whole,
+        _ => scan_log,
+    };
     scan(reader, superblock, log, peers)
+}
+
+fn examine_whole(
+    reader: &mut dyn SegmentReader,
+    superblock: &Superblock,
+    log: LogId,
+    peers: Peers,
+) -> Result<LogScan, RecoveryError> {
+    examine_log(reader, superblock, log, peers, false)
+}
+
+/// What an operator must know if a start would cut off a slot that may have been answered (E25).
+pub(crate) fn cut_off(recovered: &Recovered) -> Option<String> {
+    let mut places = recovered.cut_off.iter().filter(|end| !end.looks_torn).map(|end| end.records[0]);
+    let at = places.find(|at| assize_node::LogIds::are_stripes(at.log))?;
+    let slot = recovered.accepted_through.next();
+    Some(format!("slot {slot} may have been answered, and cannot be read: the record at {at} is not whole"))
 }
 
 /// A replica that does not run.
@@ -96,7 +118,7 @@ impl Replica {
 
     /// All logs, read to their ends.
     fn scan(&self) -> Result<Vec<LogScan>, Ended> {
-        self.scan_by(scan_log)
+        self.scan_by(examine_whole)
     }
 
     fn scan_by(&self, scan_log: Scan) -> Result<Vec<LogScan>, Ended> {
@@ -112,6 +134,11 @@ impl Replica {
         let peers = peers_of(self.agreed.replicas, &self.superblock);
         let recovered =
             judge(self.scan_by(scan_without_old_outcomes)?, &self.superblock, &mut AcceptRead::parse, peers);
+        // Whoever goes on from here reads the records as the disk has them.
+        let recovered = recovered.and_then(|recovered| match recovered.corrected.first() {
+            Some(record) => Err(RecoveryError::Lost { losses: vec![Loss::WrongBit { at: record.location }] }),
+            None => Ok(recovered),
+        });
         recovered.map_err(|error| match error {
             // What a replica is told to do about it does not mend a backup.
             RecoveryError::Lost { losses } | RecoveryError::Rebuild { losses } if self.is_backup() => {
@@ -126,9 +153,13 @@ impl Replica {
 
     /// Whether a start misses no record. It knows older ones by their segments' contents, and corrects a bit (E8).
     fn passes_start(&self) -> bool {
+        self.recover_as_start().is_some()
+    }
+
+    /// What a start finds, unless it refuses.
+    pub(crate) fn recover_as_start(&self) -> Option<Recovered> {
         let peers = peers_of(self.agreed.replicas, &self.superblock);
-        let scans = self.scan_by(scan_at_start);
-        scans.is_ok_and(|scans| judge(scans, &self.superblock, &mut AcceptRead::parse, peers).is_ok())
+        judge(self.scan_by(scan_at_start).ok()?, &self.superblock, &mut AcceptRead::parse, peers).ok()
     }
 
     /// Reads a chunk of outcomes. Of a damaged one it tells the operator, and returns the same words.
@@ -296,8 +327,15 @@ impl Lacking {
 }
 
 /// How a command ends that was to go as far as can be: in words and with [`crate::exit::Exit::No`] where more is known
-/// to be chosen.
-fn ended(replica: &Replica, lacking: Option<Lacking>, to: Option<u64>) -> Result<Exit, Ended> {
+/// to be chosen, or may have been answered.
+fn ended(replica: &Replica, recovered: &Recovered, to: Option<u64>) -> Result<Exit, Ended> {
+    if let Some(cut_off) = cut_off(recovered).filter(|_| to.is_none()) {
+        let whole = recovered.accepted_through;
+        return Err(Ended::No(format!(
+            "that may not be all: {cut_off}. Through slot {whole} it is whole (--to {whole})"
+        )));
+    }
+    let lacking = Lacking::of(recovered, &replica.agreed);
     let Some(Lacking { first, last }) = lacking.filter(|_| to.is_none()) else { return Ok(Exit::Success) };
     let whole = Slot(first.0 - 1);
     let root = replica.directory.root().display();

@@ -59,7 +59,7 @@ pub(crate) fn replay(
         found.iter().for_each(|(name, state)| text.push_str(&format!("\n{name}  {}", or_absent(state))));
         text
     })?;
-    ended(&replica, lacking, command.to)
+    ended(&replica, &recovered, command.to)
 }
 
 /// The digest alone, as a replica tells it when it stops.
@@ -82,7 +82,7 @@ pub(crate) fn digest(
     }
     let value = json!({"slot": slot.0, "digest": digest.to_string(), "damaged_from": damaged_from(lacking)});
     printer.answer(&value, || format!("digest {slot} {digest}"))?;
-    ended(&replica, lacking, command.to)
+    ended(&replica, &recovered, command.to)
 }
 
 /// The first slot that is known to be chosen and cannot be evaluated, for programs.

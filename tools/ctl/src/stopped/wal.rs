@@ -2,12 +2,14 @@
 
 use assize_node::LogIds;
 use assize_node::boot::peers_of;
-use assize_wal::recovery::{AcceptRead, GapIn, LogDecision, LogScan, RecoveryError, ScannedRecord, judge};
+use assize_wal::recovery::{
+    AcceptRead, GapIn, LogDecision, LogScan, Loss, RecoveryError, ScannedRecord, judge,
+};
 use assize_wal::{Entry, LogIdentity};
 use assize_wire::LogId;
 use serde_json::{Value, json};
 
-use super::{MAY_BE_REPAIRED, Replica, known_chosen};
+use super::{MAY_BE_REPAIRED, Replica, cut_off, known_chosen};
 use crate::cli::{Wal, WalCommand};
 use crate::exit::{Ended, Exit};
 use crate::print::{Printer, Table};
@@ -37,7 +39,28 @@ fn dump(replica: &Replica, only: Option<LogId>, printer: &mut Printer<'_>) -> Re
             printer.answer(&record_json(record), || record_text(record))?;
         }
     }
-    Ok(Exit::Success)
+    match scans.iter().filter(wanted).find(|scan| is_cut_short(scan) || !damage_in(scan).is_empty()) {
+        Some(scan) => Err(Ended::No(format!(
+            "log {} is damaged, so records may be missing here: run `assizectl wal verify`",
+            scan.identity.log
+        ))),
+        None => Ok(Exit::Success),
+    }
+}
+
+fn is_cut_short(scan: &LogScan) -> bool {
+    matches!(
+        scan.decision(),
+        LogDecision::LostBelowCut | LogDecision::LostFlushed | LogDecision::LostUnreadable
+    )
+}
+
+/// The damaged records of a log that no decision of a start names.
+fn damage_in(scan: &LogScan) -> Vec<String> {
+    let corrected = scan.corrected.iter().map(|record| Loss::WrongBit { at: record.location }.to_string());
+    let end = scan.broken_end.iter().filter(|end| !end.looks_torn && !is_cut_short(scan));
+    let end = end.map(|end| format!("the record at {} has decayed, or a power cut tore it", end.records[0]));
+    corrected.chain(end).collect()
 }
 
 fn record_json(record: &ScannedRecord) -> Value {
@@ -129,15 +152,20 @@ fn described(entry: &Entry) -> (&'static str, Vec<(&'static str, Value)>) {
 }
 
 /// What a start makes of the end of a log, in words.
-fn what_follows(decision: LogDecision, may_be_repaired: bool) -> &'static str {
-    match decision {
+fn what_follows(scan: &LogScan, may_be_repaired: bool) -> &'static str {
+    match scan.decision() {
+        LogDecision::Whole | LogDecision::IgnoreVoid | LogDecision::CutTornTail
+            if scan.broken_end.as_ref().is_some_and(|end| !end.looks_torn) =>
+        {
+            "DAMAGED: a record that is not whole"
+        }
         LogDecision::LostBelowCut | LogDecision::LostFlushed if may_be_repaired => {
             "DAMAGED: not read from here on"
         }
         LogDecision::Whole => "nothing",
         LogDecision::IgnoreVoid => "records that an earlier start made void",
         // What a recycled segment held before looks like this, too, where the log ends within one of its records.
-        LogDecision::CutTornTail => "old bytes, or a write that a crash cut short: nothing that was durable",
+        LogDecision::CutTornTail => "old bytes, or a write that a crash cut short",
         LogDecision::LostBelowCut => "LOST: what an earlier start has read",
         LogDecision::LostFlushed => "LOST: what was durable",
         LogDecision::LostUnreadable => "LOST: what cannot be read",
@@ -147,9 +175,9 @@ fn what_follows(decision: LogDecision, may_be_repaired: bool) -> &'static str {
 
 fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let scans = replica.scan()?;
-    let is_cut_short =
-        |scan: &LogScan| matches!(scan.decision(), LogDecision::LostBelowCut | LogDecision::LostFlushed);
-    let is_damaged = scans.iter().any(|scan| is_cut_short(scan) || !scan.gaps.is_empty());
+    let is_damaged =
+        scans.iter().any(|scan| is_cut_short(scan) || !scan.gaps.is_empty() || !scan.corrected.is_empty());
+    let records: Vec<String> = scans.iter().flat_map(damage_in).collect();
     let may_be_repaired = is_damaged && !replica.is_backup() && replica.passes_start();
     let mut table =
         Table::new(&["log", "of", "records", "segments", "end at byte", "what follows", "damaged copies"]);
@@ -162,7 +190,7 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
             scan.records.len().to_string(),
             scan.found.len().to_string(),
             scan.end.offset.to_string(),
-            what_follows(scan.decision(), may_be_repaired).to_owned(),
+            what_follows(scan, may_be_repaired).to_owned(),
             scan.twins_damaged.to_string(),
         ];
         logs.push(json!({
@@ -185,6 +213,13 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
         Err(error) => return Err(error.into()),
     };
     let mut notes: Vec<String> = gaps.clone();
+    notes.extend(records.iter().map(|record| format!("DAMAGED: {record}")));
+    let cut_off: Option<String> = recovered.as_ref().and_then(cut_off);
+    notes.extend(
+        cut_off
+            .iter()
+            .map(|slot| format!("{slot}. A start cuts it off, keeps its bytes and raises an alarm")),
+    );
     if may_be_repaired {
         // The other losses only follow from the first.
         notes.extend(losses.first().map(|loss| format!("DAMAGED: {loss}")));
@@ -205,11 +240,12 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
             known_chosen(recovered, &replica.agreed)
         ));
     }
-    let whole = losses.is_empty() && gaps.is_empty() && damaged == 0 && damaged_copies == 0;
+    let whole =
+        losses.is_empty() && gaps.is_empty() && records.is_empty() && damaged == 0 && damaged_copies == 0;
     let verdict = if whole { "every log is whole" } else { "NOT everything is whole" };
     let value = json!({
         "whole": whole, "logs": logs, "gaps": gaps, "losses": losses, "slots_in_doubt": damaged,
-        "may_be_repaired": may_be_repaired,
+        "may_be_repaired": may_be_repaired, "damaged_records": records, "cut_off": cut_off,
         "accepted_through": recovered.as_ref().map(|recovered| recovered.accepted_through.0),
         "chosen_through": recovered.as_ref().map(|recovered| known_chosen(recovered, &replica.agreed).0),
     });
