@@ -53,6 +53,7 @@ pub(super) fn is_refused(error: &Ended) -> bool {
                 | BackupError::Nothing
                 | BackupError::NoSpace { copied_bytes: 0, .. }
         ) | Ended::Recovery(RecoveryError::Lost { .. } | RecoveryError::Rebuild { .. })
+            | Ended::Unreadable(_)
     )
 }
 
