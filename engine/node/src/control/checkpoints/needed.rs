@@ -21,8 +21,8 @@ pub(super) struct Needed {
     of_peers: BTreeMap<ReplicaId, Slot>,
     /// The log has the needed slot, so an earlier checkpoint would only be in its way.
     skips_below: Slot,
-    /// The published slot at which this replica stands still beside them, and since when.
-    stands: Option<(Slot, u64)>,
+    /// Since when only a replay can help them.
+    since: Option<u64>,
 }
 
 impl Needed {
@@ -50,20 +50,29 @@ impl Coordinator {
     pub(crate) fn poll_replay(&mut self, marks: Watermarks, now_ns: u64) -> Option<Slot> {
         let needed = self.needed_slot();
         self.needed.skips_below = needed.filter(|slot| *slot <= marks.formed).unwrap_or_default();
-        let is_at_work = match &self.stage {
-            Stage::None | Stage::Gathered { .. } => false,
-            Stage::Taken(gathering) => gathering.slot <= marks.published,
-            Stage::Activating { .. } | Stage::Fetching { .. } => true,
+        let Some(slot) = needed.filter(|slot| self.needs_replay(*slot, marks)) else {
+            self.needed.since = None;
+            return None;
         };
-        // A cluster that still publishes takes a new checkpoint when the damaged peers ask for one.
-        let is_stuck = marks.published < marks.chosen && !is_at_work;
-        let stands = self.needed.stands.take().filter(|(published, _)| *published == marks.published);
-        let slot = needed.filter(|slot| is_stuck && *slot <= marks.published)?;
-        let since = stands.map_or(now_ns, |(_, since)| since);
-        self.needed.stands = Some((marks.published, since));
+        let since = *self.needed.since.get_or_insert(now_ns);
         let patience_ns = if self.has_space() { STUCK_NS } else { STUCK_WITHOUT_SPACE_NS };
         self.start_over = now_ns >= since + patience_ns;
         self.start_over.then_some(slot)
+    }
+
+    /// Whether this start cannot give the peers a checkpoint any more.
+    fn needs_replay(&self, needed: Slot, marks: Watermarks) -> bool {
+        let is_at_work = match &self.stage {
+            Stage::None | Stage::Gathered { .. } => false,
+            Stage::Taken(gathering) => gathering.slot <= needed,
+            Stage::Activating { .. } => true,
+            Stage::Fetching { .. } => self.offers.best().is_some(),
+        };
+        // Enough whole replicas take a new checkpoint when the damaged ones ask for it.
+        let whole = self.connected.iter().copied().filter(|peer| !self.needed.of_peers.contains_key(peer));
+        // After a take-over that came to nothing it may never publish the slot, though its log has it.
+        let passed = if self.has_fetched { marks.formed } else { marks.published };
+        needed <= passed && !is_at_work && !self.reports.are_enough_with(whole)
     }
 
     /// The newest checkpoint that a peer needs, that nobody offers, and that would count if this replica took it.

@@ -111,8 +111,12 @@ impl Reports {
 
     /// Whether enough replicas have reported a checkpoint, if this one takes it, too.
     pub(super) fn would_agree(&self, slot: Slot) -> bool {
-        let reported = self.seen(slot).into_iter().map(|(who, _)| who);
-        self.distinct(reported.chain([self.replica])) >= self.copies
+        self.are_enough_with(self.seen(slot).into_iter().map(|(who, _)| who))
+    }
+
+    /// Whether the reports of this replica and of these peers would let a checkpoint count.
+    pub(super) fn are_enough_with(&self, peers: impl Iterator<Item = ReplicaId>) -> bool {
+        self.distinct(peers.chain([self.replica])) >= self.copies
     }
 
     /// A digest other than `own` that enough replicas reported.
