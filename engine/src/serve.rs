@@ -213,6 +213,7 @@ impl Life {
         }
         let bulletin = faces::bulletin(file, &replica);
         replica.founding.announce(&bulletin);
+        crate::alarms::cut_off::look(&file.config.data_directory, &bulletin);
         // It starts all the same, since the peers that it dials itself can work with it.
         for finding in crate::doctor::address_findings(&file.config, replica.list.as_deref()) {
             let text = format!("{}: {}; {}", finding.found, finding.wrong, finding.mend);
@@ -559,6 +560,9 @@ fn start_again(why: StartAgain) -> Next {
     match why {
         StartAgain::From(Slot(slot)) => {
             tracing::warn!(code = %"taken-over", slot, "starting again from the checkpoint that was taken over");
+        }
+        StartAgain::ToTake(Slot(slot)) => {
+            tracing::warn!(code = %"replaying-for-peers", slot, "starting again, to take the checkpoint that damaged peers need");
         }
         StartAgain::Rebuild => {
             tracing::error!(code = %"starting-over", "starting again, to be rebuilt: nothing that is stored here counts any more");

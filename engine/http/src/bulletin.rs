@@ -101,6 +101,8 @@ pub enum Passing {
     ClockLeapt,
     /// This core has damaged records.
     BadBlocks(u16),
+    /// A start has cut off a slot that may have been answered.
+    CutOff,
     /// The disk has no space for a log of this core.
     DiskFull(u16),
     /// Too few replicas agree on this shard's next outcomes.
@@ -320,7 +322,7 @@ impl News {
         }
     }
 
-    fn standing_alarm(&self, about: Passing) -> Option<&str> {
+    pub(crate) fn standing_alarm(&self, about: Passing) -> Option<&str> {
         let alarm = self.alarms.iter().find(|alarm| alarm.standing && alarm.about == Some(about))?;
         Some(&alarm.text)
     }

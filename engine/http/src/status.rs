@@ -65,6 +65,7 @@ format!("the list has it at {address}, but it listens on port {port}: unless tha
         log: log_status(&logs[log]),
         outcomes: log_status(&logs[outcomes]),
     });
+    let cut_off = news.standing_alarm(crate::Passing::CutOff).map(str::to_owned);
     Status {
         cluster,
         replica,
@@ -99,7 +100,7 @@ format!("the list has it at {address}, but it listens on port {port}: unless tha
         stream_time_ns: readings.stream_time_ns(),
         stream_time: moment::to_text(readings.stream_time_ns()),
         divergences: readings.divergences(),
-        troubles: troubles(readings),
+        troubles: troubles(readings).into_iter().chain(cut_off).collect(),
         sweeps: readings.sweeps.iter().map(sweep_status).collect(),
         warnings: elsewhere.into_iter().chain(late_index(readings)).collect(),
         changing: change,

@@ -3,6 +3,7 @@
 //! The cores send notices. For all else the replica's own thread looks once a second, with [`Alarms`].
 
 mod backup;
+pub(crate) mod cut_off;
 mod disk;
 mod filling;
 pub(crate) mod founders;
@@ -72,6 +73,7 @@ impl Alarms {
             _ => {}
         }
         self.lanes.look(bulletin);
+        cut_off::look(&self.file.config.data_directory, bulletin);
         founders::check_file(&self.file, replica.list.as_deref(), bulletin);
         self.backup.iter_mut().for_each(|backup| backup.look(readings.last_change(), bulletin));
         self.note_switch(replica);

@@ -400,6 +400,9 @@ impl Control {
         any |= self.step_election(log, at, out);
         any |= self.step_readiness(at, out);
         any |= self.step_membership(at, out);
+        if let Some(slot) = self.coordinator.poll_replay(self.docket.watermarks(), at.now.monotonic_ns) {
+            out.tell(Output::StartAgain(StartAgain::ToTake(slot)));
+        }
         let is_done =
             |peer| at.ballot == Ballot::NONE || !at.members.all.has(peer) || self.docket.has_caught_up(peer);
         if let Some(halvings) = self.throttle.poll(is_done, at.now.monotonic_ns) {

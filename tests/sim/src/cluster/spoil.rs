@@ -36,6 +36,7 @@ fn parse(bytes: &[u8]) -> PeerParsed<'_> {
         .or_else(|_| of(EngineVersion::V7))
         .or_else(|_| of(EngineVersion::V8))
         .or_else(|_| of(EngineVersion::V9))
+        .or_else(|_| of(EngineVersion::V10))
         .or_else(|_| of(EngineVersion::TRIAL))
         .expect("a replica sends frames")
 }
