@@ -11,30 +11,44 @@ use assize_ctl::archive::founding;
 use assize_device::{DataDirectory, DeviceOptions, ReadOnlyDirectory};
 use assize_domain::DomainRegistry;
 use assize_gate::{Gate, inquiry};
-use assize_node::bootstrap::{Bootstrap, Decision, Report, Wait};
+use assize_node::bootstrap::{Bootstrap, Decision, Founders, Report, Wait};
 use assize_setup::report::{self, PeerDisk};
 use assize_setup::{NewDisk, allowed_cpus};
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wire::manifest::ChosenList;
 use assize_wire::{Members, ReplicaId, ReplicaSet};
 
+use crate::alarms::founders::present_config;
 use crate::boot::{self, BootError, Replica};
-use crate::config::{Address, ClusterSection, Config, ConfigFile};
+use crate::config::{Address, Agreed, ClusterSection, Config, ConfigFile};
 use callers::Callers;
 
 /// Has a running replica answer those that are empty.
-pub(crate) fn answer_inquiries(config: &Config, replica: &Replica) {
-    let (data, board) = (config.data_directory.clone(), Arc::clone(&replica.board));
+pub(crate) fn answer_inquiries(file: &ConfigFile, replica: &Replica) {
+    let (file, board) = (file.clone(), Arc::clone(&replica.board));
     let reporter = move || {
-        let (superblock, control) = (boot::superblock_in(&data)?, board.read().control);
-        let restored: u64 = founding::restored_slot(&data, superblock.cluster).unwrap_or(0);
+        let data = &file.config.data_directory;
+        let (superblock, control) = (boot::superblock_in(data)?, board.read().control);
+        let restored: u64 = founding::restored_slot(data, superblock.cluster).unwrap_or(0);
         Some(report::of_formatted(
             superblock,
             restored,
             [control.connected, control.connected_64, control.connected_128, control.connected_192],
+            present_config(&file).could_found(),
         ))
     };
     inquiry::report_with(&replica.gate, Arc::new(reporter));
+}
+
+/// The file as a start takes it. The members that it names before they are added are no peers yet (F13).
+pub(crate) fn without_newcomers(file: &ConfigFile) -> ConfigFile {
+    let unchanged = boot::superblock_in(&file.config.data_directory).filter(|stored| stored.list.is_none());
+    match unchanged.and_then(|stored| Agreed::decode(&stored.parameters).ok()) {
+        Some(agreed) => {
+            ConfigFile { config: file.config.without_newcomers(agreed.replicas), source: file.source.clone() }
+        }
+        None => file.clone(),
+    }
 }
 
 /// Whether the replica has to find out what it is. A start names every other fault of the directory.
@@ -86,7 +100,7 @@ pub(crate) fn run(
     let listen = |longer| callers.as_ref().map_or_else(ReplicaSet::default, |callers| callers.take(longer));
     loop {
         let told: Report = bootstrap.report();
-        inquiry::report_with(&gate, Arc::new(move || Some(report::of_empty(told))));
+        inquiry::report_with(&gate, Arc::new(move || Some(report::of_empty(told, Founders::of(founders)))));
         round = Round::ask(config, &gate, round.newest_list());
         let now_ns = opened.elapsed().as_nanos() as u64;
         dialled = dialled.iter().chain(listen(Duration::ZERO).iter()).collect();
@@ -185,7 +199,8 @@ impl Round {
         let ask = |id: ReplicaId, at: &Address| {
             let bytes: Vec<u8> =
                 inquiry::ask(gate, id, (&at.host, at.port)).map_err(|error| format!("{at}: {error}"))?;
-            report::parse(&bytes).ok_or_else(|| format!("{at}: its disk needs a newer program"))
+            report::parse(&bytes, config.could_found())
+                .ok_or_else(|| format!("{at}: its disk needs a newer program"))
         };
         let mut round = Round::default();
         thread::scope(|scope| {

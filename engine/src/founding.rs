@@ -1,7 +1,7 @@
 //! Keeps empty disks from founding a cluster that exists already (R8, R9).
 //!
-//! A start normally waits a moment for its peers, and then votes with any majority. A new disk waits for all voters
-//! instead, if it is configured to, or if one of them has refused it before. An empty file remembers the refusal.
+//! A start normally waits a moment for its peers, and then votes with any majority. A disk waits for all voters
+//! instead if it is new, or if one of them has refused it before. An empty file remembers the refusal.
 
 use std::fs::{self, File};
 use std::io;
@@ -11,7 +11,6 @@ use assize_device::shortage::outlast;
 use assize_http::{Bulletin, Passing};
 use assize_node::Ailment;
 use assize_wal::Superblock;
-use assize_wire::Ballot;
 
 use crate::config::{Agreed, Config};
 use crate::reactor::Notice;
@@ -26,13 +25,9 @@ pub(crate) struct Founding {
 impl Founding {
     pub(crate) fn of(config: &Config, superblock: &Superblock) -> io::Result<Founding> {
         let directory = config.data_directory.clone();
-        let is_new = superblock.promised == Ballot::NONE && !superblock.generation().is_rejoined();
-        let is_founder: bool = config.cluster.is_some()
-            && Agreed::decode(&superblock.parameters)
-                .is_ok_and(|agreed| assize_node::bootstrap::is_founding(superblock, agreed.replicas));
-        let awaits_all = is_founder
-            || is_new && config.federation.await_founders
-            || directory.join(REFUSED).try_exists()?;
+        let is_founder: bool = Agreed::decode(&superblock.parameters)
+            .is_ok_and(|agreed| assize_node::bootstrap::is_founding(superblock, agreed.replicas));
+        let awaits_all = is_founder || directory.join(REFUSED).try_exists()?;
         let awaits_all = awaits_all && config.has_peers(superblock.list.as_deref());
         Ok(Founding { directory, awaits_all, is_refused: false })
     }

@@ -8,11 +8,11 @@ use assize_http::{Bulletin, MembersProblem, Problem, Wanted};
 use assize_node::{ListChange, ListEnd, ListOrder, ListRefused, ParameterChange};
 use assize_wire::manifest::ChosenList;
 use assize_wire::members::Address;
-use assize_wire::{List, StreamTime};
+use assize_wire::{List, ReplicaId, StreamTime};
 
 use crate::alarms::founders;
 use crate::boot::{self, Replica};
-use crate::config::{Agreed, Config, ConfigFile};
+use crate::config::{Agreed, Config, ConfigFile, default_copies, show_duration_ns};
 use crate::faces::reachable;
 
 /// List 0, with the addresses that this replica is configured with.
@@ -32,7 +32,7 @@ pub(crate) fn first_list(config: &Config, agreed: &Agreed) -> List {
 
 /// Makes an order of what an operator wants, unless this host or its configuration stands against that.
 pub(crate) fn order(file: &ConfigFile, replica: &mut Replica, wanted: Wanted) -> Result<ListOrder, Problem> {
-    let Wanted { change, seen, confirmed } = wanted;
+    let Wanted { change, seen, confirmed, files_follow } = wanted;
     let first: List = first_list(&file.config, &replica.agreed);
     let list: List = replica.list.as_deref().unwrap_or(&first).clone();
     if matches!(change, ListChange::Remove(_) | ListChange::Replace(..))
@@ -43,16 +43,61 @@ pub(crate) fn order(file: &ConfigFile, replica: &mut Replica, wanted: Wanted) ->
                    assize-kafka catch up first";
         return Err(Problem::members(MembersProblem::Unconfirmed, why.to_owned()));
     }
-    let memory: Result<u64, String> = match &change {
-        ListChange::Add { addresses, .. } => make_room(file, replica, &list, addresses).map(|()| 0),
-        ListChange::Replace(_, address) => {
-            make_room(file, replica, &list, std::slice::from_ref(address)).map(|()| 0)
+    let mut prepare = |addresses: &[Address]| -> Result<u64, String> {
+        make_room(file, replica, &list, addresses)?;
+        if !files_follow {
+            check_file_names(&founders::present_config(file), &list, addresses)?;
         }
+        Ok(0)
+    };
+    let memory: Result<u64, String> = match &change {
+        ListChange::Add { addresses, .. } => prepare(addresses),
+        ListChange::Replace(_, address) => prepare(std::slice::from_ref(address)),
         ListChange::Set(change) => memory_for(replica, change),
         ListChange::Remove(_) | ListChange::Move(..) => Ok(0),
     };
     let memory: u64 = memory.map_err(|why| Problem::members(MembersProblem::Refused, why))?;
+    if let ListChange::Set(set) = &change
+        && !confirmed
+        && let Some(why) = weakening(set, &list)
+    {
+        return Err(Problem::members(MembersProblem::Unconfirmed, why));
+    }
     Ok(ListOrder { change, seen, confirmed, first, memory })
+}
+
+/// M12: what the cluster would promise less.
+fn weakening(change: &ParameterChange, list: &List) -> Option<String> {
+    let members = list.summary();
+    let copies = change.copies.map(|copies| copies.unwrap_or(default_copies(members.voters.count() as u8)));
+    let fewer = copies.filter(|copies| (1..members.copies).contains(copies));
+    let shorter = change.ttl_ns.filter(|ttl_ns| *ttl_ns < list.parameters.ttl_ns);
+    let reasons = [
+        fewer
+            .map(|copies| format!("with copies = {copies}, so many faulty replicas can give a wrong answer")),
+        shorter.map(|ns| {
+            format!("with that TTL, a retry after more than {} is applied again", show_duration_ns(ns))
+        }),
+    ];
+    reasons.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
+}
+
+/// F13. One member's file is enough, because founders must agree. The others have an alarm once the list has changed.
+fn check_file_names(config: &Config, list: &List, addresses: &[Address]) -> Result<(), String> {
+    let new =
+        addresses.iter().filter(|address| list.members.iter().all(|member| member.address != **address));
+    let new: Vec<(ReplicaId, &Address)> = (list.next_id..u8::MAX).map(ReplicaId).zip(new).collect();
+    if !new.iter().any(|(id, _)| config.could_found().leave_out(*id)) {
+        return Ok(());
+    }
+    let all = list.members.iter().map(|member| (member.id, &member.address)).chain(new);
+    let entries: Vec<String> = all.map(|(id, address)| format!("\"{id}={address}\"")).collect();
+    Err(format!(
+        "the file of member {} lacks the new members, so with an empty disk it could found another cluster. On each \
+         member, first name all members in [federation] replicas = [{}]. That needs no restart",
+        config.replica,
+        entries.join(", ")
+    ))
 }
 
 /// M12, K22.

@@ -184,6 +184,7 @@ impl Life {
         if crate::bootstrap::is_due(&file.config) {
             return self.bootstrap(file, standby.as_ref());
         }
+        let file = &crate::bootstrap::without_newcomers(file);
         let kept = standby.as_ref().and_then(|standby| standby.port_for(&file.config));
         if !is_marked {
             boot::unmark_unreadable(file, self.domains.speaks()).map_err(|error| self.refuse(&error))?;
@@ -203,7 +204,7 @@ impl Life {
         }
         let mut replica = replica.map_err(|error| self.refuse(&error))?;
         log_recovered(file, &replica);
-        crate::bootstrap::answer_inquiries(&file.config, &replica);
+        crate::bootstrap::answer_inquiries(file, &replica);
         if let Some(claim) = self.claim() {
             claim.add_memory(assize_setup::full_bytes(
                 &replica.agreed.under(replica.list.as_deref()),
@@ -461,6 +462,9 @@ fn post(
 }
 
 fn log_recovered(file: &ConfigFile, replica: &Replica) {
+    if let Some(advice) = file.source.gone_keys() {
+        tracing::warn!(code = %"keys-gone", "the configuration has keys without effect: {advice}");
+    }
     tracing::info!(
         replica = file.config.replica,
         cluster = %replica.agreed.cluster,

@@ -29,10 +29,10 @@ class Growing(Shop):
 
     def grow(self, newcomers, *options):
         """Returns the warnings of `members add`."""
+        for at in [*self.running, *newcomers]:
+            self.name(at, range(max(newcomers) + 1))
         code, said = refusal(self.folder, "ctl", "members", "add", self.addresses("federation", newcomers), *options, *self.http())
         assert code == 0, said
-        for at in newcomers:
-            self.name(at, range(max(newcomers) + 1))
         self.start_empty(*newcomers)
         self.ctl("members", "--watch", *self.http())
         self.await_ready()
@@ -56,6 +56,7 @@ def f10_a_replica_that_members_dial_founds_nothing_and_rejoins(folder):
         shop.start_empty(0)
         shop.send(SALE)
         shop.grow([1, 2])
+        shop.name(0, [0])
         shop.start_empty(0)
         shop.await_words(0, "its members 1 and 2 have dialled")
         assert not list(folder.glob("data-0/superblock.*"))
@@ -70,10 +71,12 @@ def f10_members_are_noticed_by_their_certificates(folder):
         operator = [*shop.http([0]), "--identity", "tls/operator.pem"]
         shop.start_empty(0)
         shop.await_words(0, "ready\n")
+        shop.name(0, range(2))
         shop.ctl("members", "add", shop.addresses("federation", [1]), "--learner", *operator)
         shop.name(1, range(2))
         shop.start_empty(1)
         shop.await_words(1, "ready\n")
+        shop.name(0, [0])
         shop.start_empty(0)
         shop.await_words(0, "a cluster exists already")
 
@@ -105,7 +108,10 @@ def f11_an_outdated_file_is_named_until_it_is_mended(folder):
         shop.start_empty(0)
         shop.await_ready()
         danger = "could found another cluster"
-        assert danger in shop.grow([1, 2]) and danger in shop.alarms(0)
+        shop.grow([1, 2])
+        shop.name(0, [0])
+        shop.await_alarm(0, danger)
+        assert danger in refusal(folder, "ctl", "members", "set", "--entity-capacity", "200k", *shop.http())[1]
         shop.kill(0)
         shop.start(0)
         shop.await_alarm(0, danger)
@@ -125,7 +131,6 @@ def f11_a_file_with_a_learner_rejoins_and_founds_nothing(folder):
         shop.start_empty(0, 1, 2)
         shop.send(SALE)
         assert "warning" not in shop.grow([3], "--learner")
-        shop.name(0, range(4))
         shop.start_empty(0)
         shop.await_ready()
         assert shop.send(SALE)["duplicate"]

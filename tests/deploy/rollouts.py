@@ -117,6 +117,8 @@ def f8_install_restarts_only_while_the_others_are_ready(folder):
         fleet.kill(B)
         one_twice = may_stop.replace("--wait 60", "").replace(f"{C}:{port}", f"{A}:{port}")
         assert "the others that were asked are only 1 of the cluster's 3 voters" in fleet.ssh(B, one_twice, code=1)
+        unchecked = f"assize cluster may-stop --http {B}:{port} --others {A}:{port}"
+        assert "does not show its status" in fleet.ssh(B, unchecked, code=1)
         fleet.kill(C)
         assert f"{C}:{port} is not known to be ready" in fleet.ssh(B, may_stop.replace("--wait 60", "").replace(f"{A}:{port},", ""), code=1)
 
@@ -138,7 +140,7 @@ def a_cluster_of_one_restarts_whatever_its_follower_does(folder):
         fleet.edit("[logic]", f'[backup]\nto = "{folder}/arch ive"\nkey_file = "/etc/assize/backup-key"\n[logic]')
         fleet.run(PROGRAMS / "assize", "cluster", "apply", "stock")
         (folder / A / "hook").write_text("case $* in *start\\ assize-backup.service) exit 1 ;; esac")
-        said = fleet.ssh(A, "assize install -", given=(folder / f"stock/{A}.bundle").read_text())
+        said = fleet.ssh(A, "assize install -", given=(folder / f"stock/{A}.bundle").read_text(), code=1)
         assert "journalctl -u assize-backup" in said and fleet.stops() == [A], said
         units = folder / A / "etc/systemd/system"
         assert f'RequiresMountsFor="{folder}/arch ive"' in (units / "assize-archive.target").read_text()

@@ -16,6 +16,9 @@ from . import processes
 from .checks import PATIENCE_S, Failure, Json, wait_until
 from .configuration import configuration, inline
 
+# The temporary folder may lie in memory. Earlier releases would refuse the key for that.
+os.environ.setdefault("ASSIZE_VOLATILE_DATA", "1")
+
 HOST = "127.0.0.1"
 # Small buffers and files let a replica start quickly, and a long timeout stands a busy host.
 SMALL = """
@@ -88,7 +91,7 @@ class Replicas:
             data_directory = {inline(str(self.folder / f"data-{at}"))}
             cores = {inline({"assignments": owned, "control": self.cpus[0], "pin": False})}
             listen = {inline({kind: self.addresses(kind, [at]) for kind in ("client", "federation", "http")})}
-            federation = {inline({"replicas": peers, "secret_file": str(self.folder / "assize-secret")})}
+            federation = {inline({"replicas": peers, "secret_file": str(self.folder / "assize-secret"), "leases": True})}
         """
         path = self.folder / f"replica-{at}.toml"
         # A replica that waits reads its file again, and must never see half of it.

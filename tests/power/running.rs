@@ -55,7 +55,8 @@ impl Site {
              [listen]\nclient = \"127.0.0.1:0\"\n\
              [limits]\nstripe_bytes = \"16KiB\"\nstripe_events = 64\nwindow = 4\n\
              [log]\nsegment_bytes = \"1MiB\"\nbytes_max = \"64MiB\"\nsegments_ahead = 1\n\
-             checkpoint_bytes = \"1MiB\"\n",
+             checkpoint_bytes = \"1MiB\"\n\
+             [rehearsal]\nvolatile_data = true\n",
             data = self.data(),
             assignments = self.shards.iter().map(assignment).collect::<Vec<_>>().join(", "),
         );

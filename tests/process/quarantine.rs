@@ -125,7 +125,8 @@ fn with_fault(cluster: &Cluster, replica: usize, fault: &str) -> Engine {
 /// C4: what decays in memory shows with the next event that touches it.
 #[test]
 fn c5_a_bit_that_flips_in_a_follower_is_found_with_the_next_event_that_meets_it() {
-    let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, 16 << 10, |_| {});
+    let cluster =
+        Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, 16 << 10, |_| {}).founded();
     const WRONG: usize = 1;
     let mut engines: Vec<Engine> = [0, 2].map(|at| cluster.sites[at].spawn()).into();
     let mut client = cluster.client();

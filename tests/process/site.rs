@@ -45,7 +45,6 @@ pub(crate) struct Settings {
     pub log: &'static str,
     /// Seconds, so that a busy host deposes nobody. Tests of a silent leader take [`QUICK_ELECTIONS`].
     pub election_timeout: &'static str,
-    pub await_founders: bool,
 }
 
 /// A replica's place among others.
@@ -81,7 +80,6 @@ impl Settings {
             http: String::new(),
             log: "",
             election_timeout: "3s",
-            await_founders: false,
         }
     }
 
@@ -216,6 +214,12 @@ impl Site {
         self.folder.path().join("data")
     }
 
+    /// Tests that name no version are about the first ones. Two programs lack the bundled domains.
+    fn first_logic(&self) -> &'static str {
+        let is_bundled = self.application.get().is_none() && !self.deadly.get();
+        if is_bundled { "logic = { inventory = 1, telemetry = 1 }" } else { "" }
+    }
+
     /// The example configuration, with what this site changes.
     pub(crate) fn config_text(&self) -> String {
         let Settings {
@@ -237,7 +241,6 @@ impl Site {
             log,
             http,
             election_timeout,
-            await_founders,
         } = &self.settings;
         let assignments: Vec<String> = cores
             .iter()
@@ -264,19 +267,20 @@ impl Site {
             "{replica}data_directory = {data:?}\n\
              [cores]\nassignments = [{assignments}]\npin = false\n{control}\
              [listen]\nclient = \"{host}:{port}\"\nhttp = \"{host}:{http_port}\"\n{listen}\
-             [federation]\nelection_timeout = {election_timeout:?}\nawait_founders = {await_founders}\n{federation}\
+             [federation]\nelection_timeout = {election_timeout:?}\nleases = true\n{federation}\
              [limits]\nstripe_bytes = \"128KiB\"\nstripe_events = 512\nwindow = 4\n\
              connections_max = {connections_max}\ncredit_events = {credit_events}\n\
              [log]\nsegment_bytes = {segment_bytes:?}\nbytes_max = {bytes_max:?}\nsegments_ahead = {segments_ahead}\n\
              checkpoint_bytes = {checkpoint_bytes:?}\n{log}\n\
-             [rehearsal]\nallow_faults = {allow_faults}\nvolatile_journals = {volatile_journals}\n{aged}{logic}[http]\n{http}",
+             [rehearsal]\nallow_faults = {allow_faults}\nvolatile_data = true\n\
+             volatile_journals = {volatile_journals}\n{aged}{logic}[http]\n{http}",
             data = self.data(),
             assignments = assignments.join(", "),
         );
         // The smallest segments have no room for changes.
         let outcomes =
             format!("log.outcome_bytes_max = {bytes_max:?}\noutcomes.changes = {}", *segment_bytes != "1MiB");
-        let text = example_with(&[&outcomes, &own, &self.more.borrow()]);
+        let text = example_with(&[self.first_logic(), &outcomes, &own, &self.more.borrow()]);
         match self.without_certificate.get() {
             Some(_) => text,
             None => text.replace("without_certificate = \"auto\"\n", ""),
@@ -330,6 +334,8 @@ pub(crate) fn run_in(network: Option<&str>, binary: &Path) -> Command {
         command.env_remove(name);
     }
     command.env("http_proxy", "http://127.0.0.1:1");
+    // The build's folder may lie in memory, and some tests mount small disks there.
+    command.env("ASSIZE_VOLATILE_DATA", "1");
     // What it says is read here, not looked at.
     command.env_remove("ASSIZE_LOG").env_remove("NO_COLOR");
     command

@@ -20,6 +20,8 @@ pub(crate) fn run(script: &str, folder: &Path) -> String {
 fn shell(script: &str, folder: &Path) -> Command {
     let mut shell = Command::new("bash");
     shell.args(["-euo", "pipefail", "-c", script]).current_dir(folder).env("CARGO_NET_OFFLINE", "true");
+    // The temporary folder may lie in memory.
+    shell.env("ASSIZE_VOLATILE_DATA", "1");
     // Of the test's own build, as its dependencies.
     for (name, _) in std::env::vars_os() {
         let begins = ["CARGO_PKG_", "CARGO_MANIFEST_", "CARGO_TARGET_DIR"];

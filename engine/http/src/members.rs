@@ -34,6 +34,8 @@ pub struct Wanted {
     pub seen: Option<u32>,
     /// The operator accepts that the cluster survives less.
     pub confirmed: bool,
+    /// The members' files name the newcomers only after this order. Those wait for that (F13).
+    pub files_follow: bool,
 }
 
 #[derive(Deserialize)]
@@ -51,6 +53,8 @@ pub(crate) struct Order {
     seen: Option<u32>,
     #[serde(default)]
     confirmed: bool,
+    #[serde(default)]
+    files_follow: bool,
 }
 
 #[derive(Deserialize)]
@@ -106,7 +110,12 @@ impl Order {
         changes.extend(removed.map(|ids| ListChange::Remove(ids.into_iter().map(ReplicaId).collect())));
         changes.extend(self.set.map(|Whole(set)| set.change()).transpose()?);
         match <[ListChange; 1]>::try_from(changes) {
-            Ok([change]) => Ok(Wanted { change, seen: self.seen, confirmed: self.confirmed }),
+            Ok([change]) => Ok(Wanted {
+                change,
+                seen: self.seen,
+                confirmed: self.confirmed,
+                files_follow: self.files_follow,
+            }),
             Err(_) => Err("an order has exactly one of add, replace, remove, move and set".to_owned()),
         }
     }

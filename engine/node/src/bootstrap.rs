@@ -6,6 +6,10 @@
 //! It can ask only those that its file names, and the members may have changed since. So it also listens for members
 //! that dial it (F10), and a running replica checks what its file lacks (F11).
 //!
+//! Members that are down dial nobody. Two rules cover them: all founders' files must name the same replicas (F1), and a
+//! newcomer gets a disk only once the file of a member is past founding without it (F13). So whichever files could
+//! found together name every member that has a disk.
+//!
 //! Invariants:
 //! 1. The silence that it waits for ends within [`SILENCE_NS`]. Once somebody has dialled, there is one (F10).
 //! 2. It is announced only while its last round has met a cluster that it may found with others (F2).
@@ -30,6 +34,8 @@ pub const SILENCE_NS: u64 = 3 * DIAL_PAUSE_NS_MAX;
 pub enum Report {
     /// It has nothing.
     Empty,
+    /// It has nothing, and its file names other founders than that of the replica that asks.
+    OtherFounders,
     /// It has nothing yet, and is about to take a cluster's parameters.
     Announced,
     /// It is formatted.
@@ -46,6 +52,26 @@ pub struct Formatted {
     connected: ReplicaSet,
     is_new: bool,
     has_vote: bool,
+    /// What its file could found.
+    founders: Founders,
+}
+
+/// The replicas with which a file could found a cluster: so many, with the ids from 0. With 0 it cannot found.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Founders(pub u8);
+
+impl Founders {
+    /// Of a file with `[cluster]` that names these replicas.
+    #[must_use]
+    pub fn of(named: ReplicaSet) -> Founders {
+        Founders(if can_found(named) { named.count() as u8 } else { 0 })
+    }
+
+    /// Whether they could found a cluster without asking this replica.
+    #[must_use]
+    pub fn leave_out(self, member: ReplicaId) -> bool {
+        (1..=member.0).contains(&self.0)
+    }
 }
 
 impl Formatted {
@@ -59,7 +85,14 @@ impl Formatted {
             connected,
             is_new: is_new(superblock, members.next_id),
             has_vote: !superblock.rejoins,
+            founders: Founders::default(),
         }
+    }
+
+    /// The same of a replica whose file could found with these.
+    #[must_use]
+    pub fn with_founders(self, founders: Founders) -> Formatted {
+        Formatted { founders, ..self }
     }
 }
 
@@ -110,6 +143,10 @@ pub enum Wait {
     Callers(ReplicaSet),
     /// Another file, because no cluster can begin with these replicas.
     Founders(ReplicaSet),
+    /// The same founders in its own file and in those of these replicas.
+    SameFounders(ReplicaSet),
+    /// Its own id in the file of one of these members.
+    Named(ReplicaSet),
 }
 
 /// What would happen to a member that lost its disk, because its file lacks the addresses of these members.
@@ -126,6 +163,9 @@ impl Hazard {
     #[must_use]
     pub fn of(own: ReplicaId, founders: ReplicaSet, named: ReplicaSet, list: &List) -> Option<Hazard> {
         let others: ReplicaSet = list.summary().all.without(own);
+        if others.iter().any(|id| Founders::of(founders).leave_out(id)) {
+            return Some(Hazard::FoundsAgain(others.iter().filter(|id| !named.has(*id)).collect()));
+        }
         let voters: ReplicaSet = list.those(|member| member.votes || member.wish == Wish::Vote);
         let names_nobody: bool = (others & named).is_empty();
         // A learner may be away for long, so a file needs one only if it has nobody else.
@@ -206,7 +246,7 @@ impl Bootstrap {
 
     fn judge(&mut self, heard: &[(ReplicaId, Report)], dialled: ReplicaSet, now_ns: u64) -> Decision {
         for (id, report) in heard {
-            if *report == Report::Empty {
+            if matches!(report, Report::Empty | Report::OtherFounders) {
                 self.callers.remove(*id);
             }
         }
@@ -224,8 +264,7 @@ impl Bootstrap {
         let Some(&(from, &Formatted { cluster, members, .. })) =
             disks.iter().max_by_key(|(_, disk)| disk.members.number)
         else {
-            let are_empty: bool = heard.iter().all(|(_, report)| *report == Report::Empty);
-            let obstacle: Option<Wait> = self.obstacle_to_founding(silent(self.founders), are_empty, now_ns);
+            let obstacle: Option<Wait> = self.obstacle_to_founding(silent(self.founders), heard, now_ns);
             return obstacle.map_or(Decision::Found, Decision::Wait);
         };
         if let Some(other) = whose(&|disk| disk.cluster != cluster) {
@@ -247,6 +286,10 @@ impl Bootstrap {
                 Decision::Wait(Wait::Founding)
             };
         }
+        // F13. A disk that replaces a lost one adds no member, and must not wait for a person.
+        if whose(&|disk| disk.known.has(own) || !disk.founders.leave_out(own)).is_none() {
+            return Decision::Wait(Wait::Named(disks.iter().map(|(id, _)| *id).collect()));
+        }
         // A disk that rejoins puts its predecessor out of use for good. That one may run, or be needed for a majority.
         if let Some(peer) = whose(&|disk| disk.connected.has(own)) {
             return Decision::Wait(Wait::Twin(peer));
@@ -265,7 +308,15 @@ impl Bootstrap {
     }
 
     /// F1, F10. No formatted disk has answered, and the `silent` founders have not answered at all.
-    fn obstacle_to_founding(&self, silent: ReplicaSet, are_empty: bool, now_ns: u64) -> Option<Wait> {
+    fn obstacle_to_founding(
+        &self,
+        silent: ReplicaSet,
+        heard: &[(ReplicaId, Report)],
+        now_ns: u64,
+    ) -> Option<Wait> {
+        let are_empty: bool = heard.iter().all(|(_, report)| *report == Report::Empty);
+        let differing: ReplicaSet =
+            heard.iter().filter(|(_, report)| *report == Report::OtherFounders).map(|(id, _)| *id).collect();
         // If the file has a caller's address, the operator needs to hear why nobody answers there.
         if self.callers.iter().any(|id| !silent.has(id)) {
             Some(Wait::Callers(self.callers))
@@ -273,6 +324,8 @@ impl Bootstrap {
             Some(Wait::Answers(silent))
         } else if !can_found(self.founders) {
             Some(Wait::Founders(self.founders))
+        } else if !differing.is_empty() {
+            Some(Wait::SameFounders(differing))
         } else if self.own.0 > 0 || !are_empty {
             Some(Wait::Founding)
         } else if now_ns < self.silent_enough_at_ns {
@@ -331,7 +384,7 @@ impl Bootstrap {
 fn disks_of(heard: &[(ReplicaId, Report)]) -> impl Iterator<Item = (ReplicaId, &Formatted)> {
     heard.iter().filter_map(|(id, report)| match report {
         Report::Formatted(disk) => Some((*id, disk)),
-        Report::Empty | Report::Announced => None,
+        Report::Empty | Report::OtherFounders | Report::Announced => None,
     })
 }
 
@@ -365,6 +418,16 @@ impl fmt::Display for Wait {
                 f,
                 "all of replicas {founders} are empty, and they cannot found a cluster: that takes 1, 3 or 5 \
                  addresses in [federation] replicas, with ids from 0"
+            ),
+            Wait::SameFounders(differing) => write!(
+                f,
+                "the files of replicas {differing} name other founders, so a cluster may exist elsewhere. Give all \
+                 replicas the same [federation] replicas"
+            ),
+            Wait::Named(members) => write!(
+                f,
+                "the files of members {members} lack this replica, so they could found another cluster. Name all \
+                 members in their [federation] replicas. That needs no restart"
             ),
         }
     }
@@ -423,6 +486,7 @@ mod tests {
             connected: set(&[]),
             is_new: false,
             has_vote: true,
+            founders: Founders::default(),
         })
     }
 
@@ -471,16 +535,13 @@ mod tests {
         assert_eq!(hazard(0, &[0], &list_of(&[0], &[1])), founds_again(&[1]));
         assert_eq!(hazard(1, &[1], &list_of(first, &[])), stranded(&[0, 2]));
         assert_eq!(hazard(0, first, &list_of(&[0, 1, 2, 3, 4], &[])), founds_again(&[3, 4]));
-        assert_eq!(hazard(1, first, &list_of(&[0, 1, 2, 3, 4], &[])), None);
-        assert_eq!(hazard(2, first, &list_of(&[2, 3, 4], &[])), stranded(&[3, 4]));
+        assert_eq!(hazard(1, first, &list_of(&[0, 1, 2, 3, 4], &[])), founds_again(&[3, 4]));
+        assert_eq!(hazard(1, &[0, 1, 2, 3], &list_of(&[0, 1, 2, 3, 4], &[])), None);
+        assert_eq!(hazard(2, first, &list_of(&[2, 3, 4], &[])), founds_again(&[3, 4]));
         assert_eq!(hazard(3, &[0, 1, 2, 3], &list_of(&[3, 4, 5], &[])), stranded(&[4, 5]));
         assert_eq!(hazard(0, &[0, 1, 2, 3, 4], &list_of(first, &[])), None);
-        assert_eq!(hazard(0, first, &list_of(first, &[3])), None);
+        assert_eq!(hazard(0, first, &list_of(first, &[3])), founds_again(&[3]));
         assert_eq!(hazard(0, first, &list_of(&[0], &[])), None);
-
-        let mut growing: List = list_of(first, &[3]);
-        growing.members[3].wish = Wish::Vote;
-        assert_eq!(hazard(0, first, &growing), founds_again(&[3]));
     }
 
     /// Every file and every list among seven ids. Whoever is no member answers that it is empty.
@@ -507,6 +568,19 @@ mod tests {
     }
 
     #[test]
+    fn f13_a_newcomer_waits_until_one_file_cannot_found_without_it() {
+        let Report::Formatted(disk) = serving(&list_of(&[0, 1, 2], &[3])) else { unreachable!() };
+        let outdated: Formatted = disk.with_founders(Founders(3));
+        let beside = |other| decide(3, &[(0, Report::Formatted(outdated)), (1, Report::Formatted(other))]);
+        assert_eq!(beside(outdated), Decision::Wait(Wait::Named(set(&[0, 1]))));
+        for other in [disk, disk.with_founders(Founders(5)), Formatted { known: set(&[3]), ..outdated }] {
+            assert!(matches!(beside(other), Decision::Rejoin(_)), "{other:?}");
+        }
+        let differing = decide(0, &[(1, Report::OtherFounders), (2, Report::Empty)]);
+        assert_eq!(differing, Decision::Wait(Wait::SameFounders(set(&[1]))));
+    }
+
+    #[test]
     fn f1_founding_needs_every_founder() {
         assert_eq!(decide(0, &[(1, Report::Empty), (2, Report::Empty)]), Decision::Found);
         assert!(matches!(decide(0, &[(1, Report::Empty)]), Decision::Wait(Wait::Answers(_))));
@@ -524,6 +598,7 @@ mod tests {
             connected: none,
             is_new: false,
             has_vote: true,
+            founders: Founders::default(),
         };
         let beside = |own, other| decide(own, &[(1, Report::Formatted(full)), (2, Report::Formatted(other))]);
         assert!(matches!(beside(0, full), Decision::Rejoin(_)));

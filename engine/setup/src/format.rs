@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use assize_device::owner::Owner;
@@ -17,6 +17,7 @@ use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations};
 
 use crate::config::{ConfigError, ConfigFile, Cpu, Entropy};
+use crate::filesystem::filesystem;
 use crate::tables::{TablesTooLarge, check_tables};
 
 /// What a data directory is made for.
@@ -44,6 +45,8 @@ pub enum FormatError {
     Tables(TablesTooLarge),
     /// The data directory cannot be used.
     Directory(DirectoryError),
+    /// A reboot would empty it.
+    InMemory(PathBuf),
     /// It holds a replica already.
     AlreadyFormatted(PathBuf),
     /// A single replica has nobody to tell it what it promised and accepted.
@@ -96,6 +99,7 @@ pub fn format(
     let entropy = Entropy::draw()
         .map_err(|error| FormatError::Io("drawing a random key", io::Error::other(error.to_string())))?;
     let root = &config.config.data_directory;
+    check_durable(root, config.config.rehearsal.volatile_data)?;
     let owner = Owner::of(root);
     let mut directory = DataDirectory::open(root, true)?;
     directory.trace(device.tracer.clone());
@@ -124,6 +128,17 @@ pub fn format(
     given.map_err(|error| FormatError::Io("giving the data directory to its owner", error))
 }
 
+/// Refuses a data directory that lies in memory, unless that `is_allowed` (H11).
+///
+/// # Errors
+/// [`FormatError::InMemory`]
+pub fn check_durable(data: &Path, is_allowed: bool) -> Result<(), FormatError> {
+    if !is_allowed && filesystem(data).is_memory {
+        return Err(FormatError::InMemory(data.to_owned()));
+    }
+    Ok(())
+}
+
 /// A disk is known by when it was formatted: so the one of two that is later tells what was lost with the other.
 fn generation_now(disk: NewDisk) -> Result<Generation, FormatError> {
     let clock = |error| FormatError::Io("reading the wall clock", io::Error::other(error));
@@ -148,6 +163,12 @@ impl fmt::Display for FormatError {
                 write!(f, "{error}: format with smaller capacities, or on a host with more memory")
             }
             FormatError::Directory(error) => error.fmt(f),
+            FormatError::InMemory(path) => write!(
+                f,
+                "{} lies in memory, so a reboot would lose every answered event. Choose a directory on a disk. For a \
+                 test, set ASSIZE_VOLATILE_DATA=1",
+                path.display()
+            ),
             FormatError::AlreadyFormatted(path) => write!(
                 f,
                 "{} holds a replica already: its state would be lost. Choose another data_directory, or remove this \

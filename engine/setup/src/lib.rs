@@ -10,6 +10,7 @@
 //! | `report.rs` | what a replica tells an empty one of its disk |
 //! | `tables.rs` | whether this host has the memory for what was agreed |
 //! | `journals.rs` | which journals a data directory relies on |
+//! | `filesystem.rs` | which filesystem holds a path |
 //! | `cpus.rs` | which CPUs there are |
 //!
 //! It never starts anything, and changes nothing but what it formats.
@@ -22,6 +23,7 @@ mod agreed_file;
 mod agreed_options;
 pub mod config;
 mod cpus;
+pub mod filesystem;
 mod format;
 mod journals;
 pub mod report;
@@ -30,6 +32,6 @@ mod tables;
 pub use agreed_file::{AgreedFile, AgreedFileError};
 pub use agreed_options::format_options;
 pub use cpus::{allowed_cpus, cpu_list};
-pub use format::{FormatError, NewDisk, format};
+pub use format::{FormatError, NewDisk, check_durable, format};
 pub use journals::journals_of;
 pub use tables::{TablesTooLarge, capacities_for, carried, check_tables, full_bytes, memory};

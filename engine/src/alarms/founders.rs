@@ -8,23 +8,25 @@ use assize_wire::List;
 use crate::config::{Config, ConfigFile};
 use crate::doctor::{Finding, Verdict, founders_finding};
 
-/// Judges the file as it is now, because the next start reads that. If it cannot be read, the one of this start counts.
-pub(crate) fn check_file(started_with: &ConfigFile, list: Option<&List>, bulletin: &Bulletin) {
-    let changed: Option<ConfigFile> = list.and_then(|_| read_if_changed(started_with));
-    check(&changed.as_ref().unwrap_or(started_with).config, list, bulletin);
-}
-
-fn read_if_changed(file: &ConfigFile) -> Option<ConfigFile> {
-    // A configuration that came through a pipe cannot be read twice.
-    let path: &Path = Some(Path::new(&file.source.file)).filter(|path| path.is_file())?;
-    // `load` alone would wait for a file that it may not open, and this thread must not.
-    let text: String = std::fs::read_to_string(path).ok()?;
-    if text == file.source.text { None } else { ConfigFile::load(path).ok() }
-}
-
 /// Raises or ends the alarm. Until the members change, a start checks that the file names all of them.
-fn check(config: &Config, list: Option<&List>, bulletin: &Bulletin) {
-    let finding: Option<Finding> = list.and_then(|list| founders_finding(config, Some(list)));
+pub(crate) fn check_file(started_with: &ConfigFile, list: Option<&List>, bulletin: &Bulletin) {
+    if let Some(list) = list {
+        check(&present_config(started_with), list, bulletin);
+    }
+}
+
+/// What the next start reads. If the file cannot be read, the configuration of this start counts.
+pub(crate) fn present_config(started_with: &ConfigFile) -> Config {
+    let path = Path::new(&started_with.source.file);
+    // A configuration that came through a pipe cannot be read twice.
+    // `load` alone would wait for a file that it may not open, and this thread must not.
+    let is_readable: bool = path.is_file() && std::fs::File::open(path).is_ok();
+    let present: Option<ConfigFile> = is_readable.then(|| ConfigFile::load(path).ok()).flatten();
+    present.map_or_else(|| started_with.config.clone(), |file| file.config)
+}
+
+fn check(config: &Config, list: &List, bulletin: &Bulletin) {
+    let finding: Option<Finding> = founders_finding(config, Some(list));
     let Some(Finding { verdict: Verdict::Warning, found, wrong, mend, .. }) = finding else {
         return bulletin.over(Passing::Founders);
     };

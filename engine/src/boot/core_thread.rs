@@ -15,7 +15,7 @@ use assize_node::FederationConfig;
 use assize_node::boot::{LateLoad, ReadError, Started, docket_start, start_shard};
 use assize_node::{
     ControlStart, CoordinatorStart, Core, CoreConfig, CoreMessage, CoreStart, Greeting, Layout, LeaseUse,
-    LogicStart, Program, UsherLimits,
+    UsherLimits,
 };
 use assize_shards::{Grain, Rehearsal, Shard};
 use assize_wal::journal::Journaled;
@@ -27,7 +27,7 @@ use crossbeam_channel::{Receiver, Sender};
 use super::guard::CatchUnwind;
 use super::late::LateLoader;
 use super::loaders::Threads;
-use super::logic::Logic;
+use super::logic::{Logic, logic_start};
 use super::pinning::{on_near_cpus, pin};
 use crate::config::{Agreed, Config, Idle};
 use crate::doing::{Cores, Doing};
@@ -263,7 +263,7 @@ impl CorePlan {
                     reads: config.federation.leases,
                     clock_rate_error_ppm: agreed.clock_rate_error_ppm_max,
                 },
-                logic: LogicStart { program: Program::of(&domains), wanted },
+                logic: logic_start(&recovered, &domains, wanted),
                 coordinator: CoordinatorStart {
                     superblock: self.superblock,
                     checkpoint_bytes: config.log.checkpoint_bytes,

@@ -109,7 +109,9 @@ impl BootError {
             | BootError::OpenFiles { .. }
             | BootError::Io(..)
             | BootError::Journal(JournalError::Host { .. })
-            | BootError::Format(FormatError::Tables(_) | FormatError::Io(..)) => Exit::Host,
+            | BootError::Format(FormatError::Tables(_) | FormatError::InMemory(_) | FormatError::Io(..)) => {
+                Exit::Host
+            }
             BootError::Directory(_)
             | BootError::Format(FormatError::Directory(_) | FormatError::AlreadyFormatted(_))
             | BootError::FormatUnfinished(_)

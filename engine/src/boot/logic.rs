@@ -2,6 +2,7 @@
 //! has.
 
 use assize_domain::{DomainRegistry, LogicVersion, LogicVersions};
+use assize_node::{LogicStart, Program};
 use assize_wal::Superblock;
 use assize_wal::recovery::Recovered;
 use assize_wire::EngineVersion;
@@ -26,6 +27,33 @@ pub(super) fn in_force(agreed: &Agreed, recovered: &Recovered) -> LogicVersions 
     // A checkpoint of which nothing is used has no parts: then nothing is evaluated before another is taken over (R3).
     let part = recovered.checkpoint.as_ref().and_then(|checkpoint| checkpoint.parts.first());
     part.map_or_else(|| agreed.logic(), |part| part.head.logic)
+}
+
+/// What the control core may order.
+pub(super) fn logic_start(
+    recovered: &Recovered,
+    domains: &DomainRegistry,
+    wanted: LogicVersions,
+) -> LogicStart {
+    LogicStart { program: Program::of(domains).beginning_with(first_logic(recovered, domains)), wanted }
+}
+
+/// What this program begins a new cluster with, where `[logic]` has no entry (V13). Nothing beside a checkpoint.
+///
+/// The agreed parameters keep the first versions of the bundled domains. So `format` with the same options gives the
+/// same cluster in every release, and the first slot switches.
+fn first_logic(recovered: &Recovered, domains: &DomainRegistry) -> LogicVersions {
+    let mut first = LogicVersions::NONE;
+    if recovered.checkpoint.is_none() {
+        first.set(LogicVersion { domain: ENGINE, version: EngineVersion::NEWEST.0 });
+        for bundled in assize_client::bundled_domains().iter() {
+            let logic = LogicVersion { domain: bundled.id(), version: bundled.version() };
+            if domains.get(logic).is_some_and(|own| own.name() == bundled.name()) {
+                first.set(logic);
+            }
+        }
+    }
+    first
 }
 
 /// Whether this start evaluates nothing, and only waits for a peer's checkpoint. It needs no logic then: the versions

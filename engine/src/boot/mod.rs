@@ -54,7 +54,7 @@ use assize_domain::DomainRegistry;
 
 use crate::config::DomainVersion;
 
-/// The domains that this program was started with, each in its newest version: what a new cluster agrees on.
+/// The domains that this program was started with, each in the version that a new cluster agrees on.
 pub(crate) fn domain_versions(domains: &DomainRegistry) -> Vec<DomainVersion> {
     domains
         .initial()

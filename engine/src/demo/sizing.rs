@@ -106,6 +106,7 @@ impl Sizing {
             },
             log: Log { journal_directory: journals(command.journals.as_deref(), &directory)?, ..log },
             memory: Memory { keys, ..Memory::default() },
+            rehearsal: crate::config::Rehearsal { volatile_data: true, ..Default::default() },
             // Replicas warn of each other when one is killed, and when all are stopped.
             logging: Logging {
                 level: if replicas == 1 { Level::Warn } else { Level::Error },

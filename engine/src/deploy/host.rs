@@ -63,6 +63,10 @@ impl Host {
             return Ok(false);
         }
         say(format_args!("== {}", self.name));
+        if answer.errors.contains(super::FOLLOWER_FAILED) {
+            say(answer.errors.trim_end());
+            return Ok(true);
+        }
         let answer: Answer = answer.or_failure(&format!("`{} install` on {}", self.program, self.name))?;
         say(format!("{}{}", answer.output, answer.errors).trim_end());
         Ok(true)

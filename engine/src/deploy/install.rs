@@ -58,6 +58,14 @@ pub(super) fn install(command: &InstallCommand, domains: &DomainRegistry) -> Res
     check_archive(&file.config, user.is_some())?;
     let services: Option<Services> = prefix.is_empty().then(|| Services::of(&file.config)).transpose()?;
     let process: Option<u32> = if prefix.is_empty() { services::replica_process()? } else { None };
+    let for_service = |file: &File| {
+        group.map_or(Ok(()), |_| {
+            fchown(file, None, group).and_then(|()| file.set_permissions(Permissions::from_mode(0o640)))
+        })
+    };
+    if let Some(text) = old.as_ref().filter(|_| is_own).and_then(|old| with_members_of(old, &file)) {
+        replace(&path, &text, for_service)?;
+    }
     let old: Option<&Config> = old.as_ref().map(|old| &old.config);
     // An earlier run may have failed between the files and the restart.
     let restart_due: PathBuf = etc.join("restart-due");
@@ -75,11 +83,6 @@ pub(super) fn install(command: &InstallCommand, domains: &DomainRegistry) -> Res
     let made = fs::create_dir_all(data.parent().unwrap_or(data))
         .and_then(|()| DirBuilder::new().recursive(true).mode(0o700).create(data));
     made.and_then(|()| chown(data, user, group)).map_err(|error| failed(data, error))?;
-    let for_service = |file: &File| {
-        group.map_or(Ok(()), |_| {
-            fchown(file, None, group).and_then(|()| file.set_permissions(Permissions::from_mode(0o640)))
-        })
-    };
     if restarts && services.is_some() {
         replace(&restart_due, "", for_service)?;
     }
@@ -101,8 +104,17 @@ pub(super) fn install(command: &InstallCommand, domains: &DomainRegistry) -> Res
         if restarts {
             fs::remove_file(&restart_due).map_err(|error| failed(&restart_due, error))?;
         }
+        services.start_follower(restarts)?;
     }
     Ok(())
+}
+
+/// The old file with the new members, if those differ. Newcomers wait for that (F13), and a restart waits for them.
+fn with_members_of(old: &ConfigFile, new: &ConfigFile) -> Option<String> {
+    let members = &new.config.federation.replicas;
+    let mut table: Table = old.source.text.parse().ok()?;
+    table.get_mut("federation")?.as_table_mut()?.insert("replicas".into(), Value::try_from(members).ok()?);
+    (old.config.federation.replicas != *members).then(|| table.to_string())
 }
 
 /// A replica reads certificates, the secret and the access list again by itself, and its list has the members.

@@ -222,5 +222,9 @@ const STATE: &str = "/var/lib/assize";
 /// `install --restart never` fails with these words. A rollout of another release looks for them, so they stay.
 const NEEDS_RESTART: &str = "the bundle needs a restart of the replica";
 
+/// `install` fails with these words after all else is done. A rollout goes on, since a backup must not hold up the mend
+/// of a cluster. Its last check names a follower that does not run.
+const FOLLOWER_FAILED: &str = "the bundle is installed, but the follower of the archive has failed";
+
 /// systemd restarts a replica within seconds, and a lost connection may come back as soon.
 const BACK_WITHIN: Duration = Duration::from_secs(20);

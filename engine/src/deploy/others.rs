@@ -53,23 +53,27 @@ fn ask_once(command: &MayStop) -> Result<(), String> {
     }
     match command.others.iter().find(|other| is_ready(other) != Some(true)) {
         Some(other) => Err(format!("{other} is not known to be ready, and {why}")),
-        None => names_enough(&statuses_of_others(command)).map_err(|lack| format!("{lack}, and {why}")),
+        None => statuses_of_others(command)
+            .and_then(|others| names_enough(&others))
+            .map_err(|lack| format!("{lack}, and {why}")),
     }
 }
 
-/// Empty unless all of them answer. A status needs a right, which `/readyz` does not, and then the list is believed.
-fn statuses_of_others(command: &MayStop) -> Vec<Status> {
-    let Ok(web) = Web::new(ANSWERED_WITHIN, command.identity.as_deref()) else { return Vec::new() };
-    let status_of = |other: &Address| match fetch(&web, other, "/v1/status") {
-        Ok((200, text)) => serde_json::from_str(&text).ok(),
-        _ => None,
+/// Only a status says whether the list is whole. It needs a right, which `/readyz` does not.
+fn statuses_of_others(command: &MayStop) -> Result<Vec<Status>, String> {
+    let web = Web::new(ANSWERED_WITHIN, command.identity.as_deref())?;
+    let status_of = |other: &Address| {
+        let answer = fetch(&web, other, "/v1/status").ok().filter(|(code, _)| *code == 200);
+        answer.and_then(|(_, text)| serde_json::from_str(&text).ok()).ok_or_else(|| {
+            format!("{other} does not show its status, so --others cannot be checked without an --identity that may watch")
+        })
     };
-    command.others.iter().map(status_of).collect::<Option<_>>().unwrap_or_default()
+    command.others.iter().map(status_of).collect()
 }
 
 /// Whether these are all voters but one. A list may leave one out, or have two addresses of the same replica.
 fn names_enough(others: &[Status]) -> Result<(), String> {
-    let Some(newest) = others.iter().max_by_key(|status| status.list) else { return Ok(()) };
+    let newest: &Status = others.iter().max_by_key(|status| status.list).ok_or("nobody was asked")?;
     if others.iter().any(|status| status.cluster != newest.cluster) {
         return Err("the others that were asked belong to different clusters".to_owned());
     }

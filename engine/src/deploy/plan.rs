@@ -93,7 +93,7 @@ impl Plan {
             say(note);
         }
         let plan = Plan { directory, before, hosts, config: file.config, _lock: lock };
-        for (host, id) in &plan.hosts.ids {
+        for (host, id) in plan.hosts.ids.iter().chain(plan.last_to_leave()) {
             replace(
                 &plan.bundle_of(host),
                 &toml::to_string(&plan.bundle(host, *id, text.parse()?)?)?,
@@ -113,6 +113,12 @@ impl Plan {
         !self.before.ids.is_empty() && self.before.ids != self.hosts.ids
     }
 
+    /// The hosts that leave, if none stays. They get a bundle, too, because newcomers wait for a member's file (F13).
+    pub(super) fn last_to_leave(&self) -> impl Iterator<Item = (&String, &u8)> {
+        let any_stays: bool = self.before.ids.keys().any(|host| self.hosts.ids.contains_key(host));
+        self.before.ids.iter().filter(move |_| !any_stays)
+    }
+
     pub(super) fn federation_port(&self) -> u16 {
         self.config.listen.federation.port
     }
@@ -127,7 +133,7 @@ impl Plan {
         self.directory.join(format!("{host}.bundle"))
     }
 
-    /// `[federation] replicas`.
+    /// The hosts, as `[federation] replicas` has them.
     pub(super) fn entries(&self) -> Vec<String> {
         let port: u16 = self.config.listen.federation.port;
         self.hosts
@@ -135,6 +141,17 @@ impl Plan {
             .iter()
             .map(|(host, id)| format!("{id}={}", Address { host: host.clone(), port }))
             .collect()
+    }
+
+    /// Beside the hosts: the operator's learners, and the last members to leave, whom newcomers must ask.
+    fn named_in_files(&self) -> Vec<String> {
+        let port: u16 = self.federation_port();
+        let is_host = |id: u8| self.hosts.ids.values().any(|planned| *planned == id);
+        let named = self.config.federation.replicas.iter();
+        let learners = named.filter(|peer| peer.id.is_some_and(|id| !is_host(id))).cloned().map(String::from);
+        let leaving =
+            self.last_to_leave().map(|(host, id)| format!("{id}={}", Address { host: host.clone(), port }));
+        self.entries().into_iter().chain(learners).chain(leaving).collect()
     }
 
     /// The value of `--http` for these hosts.
@@ -156,7 +173,7 @@ impl Plan {
                 .as_table_mut()
                 .map(|section| section.insert(key.into(), value))
         };
-        set("federation", "replicas", self.entries().into());
+        set("federation", "replicas", self.named_in_files().into());
         let listen = &self.config.listen;
         let http: &Address = listen.http.as_ref().ok_or("replica.toml needs [listen] http")?;
         if let Some(own) = own_listen_host(host) {

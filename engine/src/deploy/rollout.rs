@@ -48,7 +48,7 @@ fn say_steps(plan: &Plan, program: &str, options: &str) {
     if plan.changes_hosts() {
         say(format_args!("First run: {program} ctl members match {} {options}", plan.entries().join(",")));
     }
-    for host in plan.hosts.ids.keys() {
+    for (host, _) in plan.last_to_leave().chain(&plan.hosts.ids) {
         say(format_args!(
             "Copy {} to {host}, and run there: sudo {program} install {host}.bundle",
             plan.bundle_of(host).display()
@@ -139,6 +139,9 @@ impl Rollout<'_> {
         let answer: Answer = self.ctl(&speaker, &words)?.or_failure("the change of the members")?;
         for warning in answer.errors.lines() {
             say(warning);
+        }
+        for (host, _) in plan.last_to_leave() {
+            self.host(host).install(&read(&plan.bundle_of(host))?, false)?;
         }
         Ok(())
     }

@@ -5,9 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use assize_tools::aside::say;
-
-use super::{ETC, Failure, STATE, replace, run};
+use super::{ETC, FOLLOWER_FAILED, Failure, STATE, replace, run};
 use crate::config::Config;
 
 /// The units are the package's, or the same. A drop-in names this program and the folders that it needs.
@@ -41,6 +39,7 @@ impl Services {
                 && fs::read(&self.program).ok() != fs::read(&self.this_program).ok()
     }
 
+    /// Starts the replica.
     pub(super) fn start(&self, restarts: bool) -> Result<(), Failure> {
         if self.program != self.this_program {
             run(Command::new("install").arg("--compare").args([&self.this_program, &self.program]))?;
@@ -49,18 +48,23 @@ impl Services {
             fs::create_dir_all(path.parent().unwrap_or(path))?;
             replace(path, text, |file: &File| file.set_permissions(Permissions::from_mode(0o644)))?;
         }
-        let verb: &str = if restarts { "restart" } else { "start" };
         systemctl(&["daemon-reload"])?;
         systemctl(&["enable", REPLICA])?;
-        systemctl(&[verb, REPLICA])?;
-        // The follower has run all this while, so it has seen the replica's last slots.
-        systemctl(&[if self.has_follower { "enable" } else { "disable" }, FOLLOWER])?;
-        // A backup must not hold up the mend of a cluster. The status names a follower that does not run.
-        if let Err(Failure(_, why)) = systemctl(&[if self.has_follower { verb } else { "stop" }, FOLLOWER]) {
-            say(format_args!("assize: warning: {why}. Read `journalctl -u {FOLLOWER}`"));
-        }
-        Ok(())
+        systemctl(&[start_verb(restarts), REPLICA])
     }
+
+    /// Starts or stops the follower. It has run until now, so it has seen the replica's last slots.
+    pub(super) fn start_follower(&self, restarts: bool) -> Result<(), Failure> {
+        systemctl(&[if self.has_follower { "enable" } else { "disable" }, FOLLOWER])?;
+        let verb: &str = if self.has_follower { start_verb(restarts) } else { "stop" };
+        systemctl(&[verb, FOLLOWER]).map_err(|Failure(exit, why)| {
+            Failure(exit, format!("{FOLLOWER_FAILED}: {why}. Read `journalctl -u {FOLLOWER}`"))
+        })
+    }
+}
+
+fn start_verb(restarts: bool) -> &'static str {
+    if restarts { "restart" } else { "start" }
 }
 
 /// The id of the replica's process, if it has one.

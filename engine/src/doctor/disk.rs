@@ -1,13 +1,14 @@
 //! Collection about the data directory: its filesystem, device, O_DIRECT, and how long a flush takes.
 
-use super::facts::{DirectIo, DiskFacts, Filesystem, Latency, Mount, mount_of};
+use super::facts::{DirectIo, DiskFacts, Latency};
 use super::syscalls;
 use assize_device::Place;
 use assize_device::owner::Foreign;
+use assize_setup::filesystem::{existing, filesystem, mount};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -28,13 +29,6 @@ const MEASURE_MAX: Duration = Duration::from_secs(3);
 #[repr(align(4096))]
 struct Block([u8; BLOCK_BYTES]);
 
-/// The filesystem that holds `path`, or would: the path need not exist yet.
-#[must_use]
-pub fn filesystem(path: &Path) -> Filesystem {
-    let kind = mount(&existing(path)).map_or_else(|| "unknown".to_owned(), |mount| mount.kind);
-    Filesystem::named(&kind)
-}
-
 /// Looks at the directory, or what exists of its path. With `measure`, times flushes for up to a few seconds.
 pub(super) fn collect(wanted: &Path, measure: bool) -> DiskFacts {
     let directory = existing(wanted);
@@ -42,7 +36,7 @@ pub(super) fn collect(wanted: &Path, measure: bool) -> DiskFacts {
     let (device, write_cache) = block_device(&directory);
     let Tried { direct, allocates, flush } = try_direct(&directory, measure);
     DiskFacts {
-        filesystem: Filesystem::named(mount.as_ref().map_or("unknown", |mount| &mount.kind)),
+        filesystem: filesystem(&directory),
         mount_options: mount.map(|mount| mount.options).unwrap_or_default(),
         device,
         write_cache,
@@ -63,19 +57,6 @@ fn log_bytes(directory: &Path) -> u64 {
     let logs = entries(directory).filter(|entry| entry.file_name().as_encoded_bytes().starts_with(b"log-"));
     let segments = logs.flat_map(|log| entries(&log.path()));
     segments.filter_map(|segment| segment.metadata().ok()).map(|segment| segment.len()).sum()
-}
-
-/// The deepest directory of `path` that exists, without links.
-fn existing(path: &Path) -> PathBuf {
-    let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let found =
-        absolute.ancestors().find_map(|path| fs::canonicalize(path).ok().filter(|path| path.is_dir()));
-    found.unwrap_or_else(|| PathBuf::from("/"))
-}
-
-fn mount(directory: &Path) -> Option<Mount> {
-    let table = assize_device::shortage::outlast(|| fs::read_to_string("/proc/self/mountinfo")).ok()?;
-    mount_of(&table, directory.to_str()?)
 }
 
 /// The block device under a directory and its write cache; a partition's is its disk's.

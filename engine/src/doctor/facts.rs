@@ -1,6 +1,7 @@
 //! What is known about a host, and the pure readers of the texts it comes from.
 
 use crate::config::Cpu;
+pub use assize_setup::filesystem::Filesystem;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -103,24 +104,6 @@ pub struct DiskFacts {
     pub flush: Option<Latency>,
 }
 
-/// A filesystem.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Filesystem {
-    /// Its type, as the kernel names it: `ext4`, `xfs`, `tmpfs`.
-    pub name: String,
-    /// It lives in memory, so that nothing on it is durable.
-    pub is_memory: bool,
-}
-
-impl Filesystem {
-    /// The filesystem type `name`.
-    #[must_use]
-    pub fn named(name: &str) -> Filesystem {
-        let is_memory = matches!(name, "tmpfs" | "ramfs" | "devtmpfs" | "hugetlbfs");
-        Filesystem { name: name.to_owned(), is_memory }
-    }
-}
-
 /// Whether O_DIRECT works in the data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -165,60 +148,6 @@ impl Latency {
     }
 }
 
-/// Where a path is mounted, from /proc/self/mountinfo: filesystem type and options.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Mount {
-    /// Filesystem type.
-    pub kind: String,
-    /// Options of the mount and of the filesystem.
-    pub options: String,
-}
-
-/// The mount that holds `path` (absolute, without links): the longest mount point above it; of equal ones the last,
-/// which covers those before.
-pub(super) fn mount_of(mountinfo: &str, path: &str) -> Option<Mount> {
-    let mut best: Option<(usize, Mount)> = None;
-    for line in mountinfo.lines() {
-        let Some((left, right)) = line.split_once(" - ") else {
-            continue;
-        };
-        let left: Vec<&str> = left.split(' ').collect();
-        let mut right = right.split(' ');
-        let (Some(point), Some(options), Some(kind)) = (left.get(4), left.get(5), right.next()) else {
-            continue;
-        };
-        let point = unescape(point);
-        let inside = point == "/"
-            || path.strip_prefix(&point).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        if inside && best.as_ref().is_none_or(|(length, _)| point.len() >= *length) {
-            let options = format!("{options},{}", right.nth(1).unwrap_or_default());
-            best = Some((point.len(), Mount { kind: kind.to_owned(), options }));
-        }
-    }
-    best.map(|(_, mount)| mount)
-}
-
-/// Undoes the octal escapes of mountinfo (`\040` is a space).
-fn unescape(text: &str) -> String {
-    let mut plain = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((&byte, after)) = rest.split_first() {
-        let octal =
-            after.get(..3).filter(|_| byte == b'\\').and_then(|digits| std::str::from_utf8(digits).ok());
-        match octal.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
-            Some(escaped) => {
-                plain.push(escaped);
-                rest = &after[3..];
-            }
-            None => {
-                plain.push(byte);
-                rest = after;
-            }
-        }
-    }
-    String::from_utf8_lossy(&plain).into_owned()
-}
-
 /// The value of `name` in a text of `name: value` lines, such as /proc/self/status.
 pub(super) fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::trim)
@@ -258,20 +187,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_deepest_and_last_mount_wins() {
-        let table = "27 1 254:0 / / rw,relatime shared:1 - ext4 /dev/vda rw,discard\n\
-                     30 27 0:27 / /data rw - tmpfs tmpfs rw\n\
-                     31 27 8:1 / /data rw,noatime - xfs /dev/sda1 rw,nobarrier\n\
-                     32 27 0:28 / /with\\040space rw - btrfs /dev/sdb rw\n";
-        let kind = |path: &str| mount_of(table, path).unwrap().kind;
-        assert_eq!(kind("/data/a"), "xfs");
-        assert_eq!(kind("/data2"), "ext4");
-        assert_eq!(kind("/with space/x"), "btrfs");
-        assert_eq!(mount_of(table, "/data").unwrap().options, "rw,noatime,rw,nobarrier");
-        assert_eq!(mount_of("nonsense", "/"), None);
-    }
-
-    #[test]
     fn limits_and_fields_are_found() {
         let limits = "Limit   Soft Limit   Hard Limit  Units\nMax open files            1024        4096  files\n\
                       Max locked memory         unlimited   unlimited   bytes\n";
@@ -294,11 +209,5 @@ mod tests {
         let latency = Latency::of((1..=100).rev().map(|us| us * 1000).collect()).unwrap();
         assert_eq!(latency, Latency { p50_us: 51, p99_us: 100, samples: 100 });
         assert_eq!(Latency::of(Vec::new()), None);
-    }
-
-    #[test]
-    fn memory_filesystems_are_named_as_such() {
-        assert!(Filesystem::named("tmpfs").is_memory);
-        assert!(!Filesystem::named("ext4").is_memory);
     }
 }

@@ -66,6 +66,8 @@ pub struct Needs {
     pub disk_bytes_min: u64,
     /// Disk space that its logs may grow to.
     pub disk_bytes_max: u64,
+    /// Whether its data must survive a reboot.
+    pub is_durable: bool,
 }
 
 impl Needs {
@@ -92,6 +94,7 @@ impl Needs {
             segment_bytes: config.log.segment_bytes,
             disk_bytes_min: prepared.saturating_mul(logs),
             disk_bytes_max: config.log.bytes_max.saturating_mul(logs),
+            is_durable: !config.rehearsal.volatile_data,
         }
     }
 }
@@ -111,7 +114,7 @@ pub fn judge(facts: &HostFacts, needs: &Needs) -> Vec<Finding> {
         clock(facts),
         memory(facts),
         huge_pages(facts),
-        disk::filesystem(&facts.disk),
+        disk::filesystem(&facts.disk, needs),
         disk::direct(&facts.disk),
         disk::write_cache(&facts.disk),
         disk::flush(&facts.disk),

@@ -11,6 +11,7 @@
 //! | `rdma.rs` | the library, the device and the locked memory for RDMA, where it is configured |
 //! | `addresses.rs` | whether remote peers can reach where the replica listens |
 //! | `founders.rs` | what the replica would do with an empty disk |
+//! | `leases.rs` | whether leases are on in a virtual machine |
 //! | `suggest.rs` | a `[cores]` section for this host |
 //! | `report.rs` | the table and the JSON object |
 //! | `syscalls.rs` | the system calls, the only unsafe code here |
@@ -22,6 +23,7 @@ mod facts;
 mod founders;
 mod journals;
 mod judge;
+mod leases;
 mod rdma;
 mod report;
 mod suggest;
@@ -29,9 +31,9 @@ mod syscalls;
 
 pub(crate) use addresses::address_findings;
 pub use assize_setup::allowed_cpus;
+pub use assize_setup::filesystem::filesystem;
 pub use collect::collect;
 pub(crate) use collect::{numa_nodes, open_files};
-pub use disk::filesystem;
 pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFacts, Latency, Limit};
 pub(crate) use founders::founders_finding;
 pub(crate) use journals::journals;

@@ -50,6 +50,7 @@ pub(crate) fn run_for(
     let mut findings = judge(&facts, &Needs::of(&config));
     findings.extend(super::judge::processor(std::env::consts::ARCH));
     findings.extend(super::journals(&config));
+    findings.extend(super::leases::leases_finding(&config));
     findings.extend(super::rdma_findings(&config, facts.memlock));
     let list = crate::boot::list_in(&config.data_directory);
     findings.extend(super::address_findings(&config, list.as_deref()));
@@ -84,7 +85,13 @@ fn refusal(
     let configured = assize_wire::Members::first(file.config.federation.replicas.len().max(1) as u8, 1);
     let members = agreed.map_or(configured, |agreed| agreed.members(list.as_deref()));
     let valid = file.validate_under(&facts.cpus.allowed, agreed, list.as_deref());
-    valid.and_then(|()| Gate::check(file, members, domains)).err()
+    valid.and_then(|()| Gate::check(file, members, domains)).err().or_else(|| {
+        let exposed = crate::boot::check_exposed(file, list.as_deref()).err();
+        match exposed.or_else(|| crate::boot::wanted_logic(file, domains).err())? {
+            crate::boot::BootError::Config(refused) => Some(refused),
+            _ => None,
+        }
+    })
 }
 
 /// Of what the directory was formatted with, or of what `format` would choose.

@@ -3,6 +3,7 @@
 use assize_ctl::archive::bases::Base;
 use assize_ctl::archive::slots::{Body, Head};
 use assize_ctl::cli::Point;
+use assize_node::bootstrap::Founders;
 use assize_setup::config::{DomainVersion, Entropy, FormatArgs};
 use assize_setup::report;
 use assize_wal::Superblock;
@@ -20,7 +21,7 @@ pub(crate) fn archive(parser: u8, data: &[u8]) -> Option<()> {
             let point: Point = str::from_utf8(data).ok()?.parse().ok()?;
             assert_eq!(point.to_string().trim_start_matches("slot ").parse(), Ok(point));
         }
-        _ => drop(report::parse(data)?),
+        _ => drop(report::parse(data, Founders(3))?),
     }
     Some(())
 }
@@ -62,6 +63,6 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         ),
         input(2, &[base.as_bytes()]),
         input(3, &[b"2026-03-02T09:14:00.5+01:00"]),
-        input(4, &[&report::of_formatted(superblock, 5, [1, 0, 0, 0])]),
+        input(4, &[&report::of_formatted(superblock, 5, [1, 0, 0, 0], Founders(3))]),
     ]
 }

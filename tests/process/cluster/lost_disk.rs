@@ -111,8 +111,7 @@ fn r8_two_empty_disks_answer_nobody_and_do_not_keep_a_right_one_out() {
 /// FoundersMet
 #[test]
 fn r9_two_empty_disks_wait_for_the_replica_that_is_down() {
-    let mut cluster = Cluster::formatted().with_quick_elections();
-    cluster.sites.iter_mut().for_each(|site| site.settings.await_founders = true);
+    let cluster = Cluster::formatted().with_quick_elections();
     let mut running = with_two_empty_disks(&cluster);
     running.kill(0);
     neither_answers(&mut running, "its disk is new");

@@ -95,6 +95,12 @@ impl Cluster {
         self.sites[replica].format(&agreed.chain(options.iter().copied()).collect::<Vec<_>>());
     }
 
+    /// Has all meet once, so that any two of them vote from now on (R9).
+    pub(crate) fn founded(self) -> Cluster {
+        drop(Running::start(&self).settle());
+        self
+    }
+
     /// Where clients connect.
     pub(crate) fn addresses(&self) -> Vec<String> {
         self.sites.iter().map(Site::address).collect()

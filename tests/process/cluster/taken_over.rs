@@ -46,7 +46,7 @@ fn r3_a_replica_that_computed_wrongly_is_rebuilt_and_is_one_of_them_again() {
     const WRONG: usize = 2;
     let mut rng = Rng::announced("rebuild");
     let events = events(60_000);
-    let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, KEYS, |_| {});
+    let cluster = Cluster::of(&Settings { allow_faults: true, ..Settings::small() }, KEYS, |_| {}).founded();
     // The others have a leader before it comes.
     let engines = cluster.sites.iter().enumerate();
     let engines = engines.map(|(replica, site)| (replica != WRONG).then(|| site.spawn()));

@@ -33,11 +33,14 @@ fn v10_a_full_table_names_the_command_that_makes_room_without_a_stop() {
     let set =
         |options: &[&str], code| text(&ctl(&[&["members", "set", "--http", &http], options].concat(), code));
     assert!(set(&["--entity-capacity", "1"], 11).contains("can only rise"));
-    assert!(set(&["--warden-ttl", "1ms"], 11).contains("warden-ttl"));
+    assert!(set(&["--warden-ttl", "1ms", "--confirm"], 11).contains("warden-ttl"));
     assert!(set(&["--copies", "3"], 11).contains("nothing could be published"));
     assert!(set(&[], 2).contains("--entity-capacity"));
     for _ in 0..2 {
-        let said = set(&["--entity-capacity", "100", "--warden-capacity", "2Ki", "--warden-ttl", "1h"], 0);
+        let said = set(
+            &["--entity-capacity", "100", "--warden-capacity", "2Ki", "--warden-ttl", "1h", "--confirm"],
+            0,
+        );
         assert!(
             said.contains("list 1:") && said.contains("100 entities, and 2048 keys that live for 1h"),
             "{said}"
@@ -126,7 +129,8 @@ fn a_learner_serves_and_its_backup_is_a_way_out_of_a_lost_majority() {
     let engine = heir.start();
     adjust(&engine.http(), 1, 0);
     assert_eq!(quantity(&engine.http(), 1, "linearizable"), 15);
-    let list = ctl_document(&["members", "set", "--warden-ttl", "3h", "--http", &engine.http()], 0);
+    let list =
+        ctl_document(&["members", "set", "--warden-ttl", "3h", "--confirm", "--http", &engine.http()], 0);
     assert_eq!(
         (&list["list"], &list["entity_capacity"], &list["warden_capacity"]),
         (&json!(1), &json!(2048), &json!(4096))

@@ -139,7 +139,7 @@ fn a_follower_has_all_changes_under_a_leader_without_the_setting() {
         !running.engine(0).said().contains("in one failure domain"),
         "three copies need no failure domains"
     );
-    let said = text(&ctl(&["members", "set", "--copies", "1", "--warden-ttl", "1h", "--http", &all], 0));
+    let said = text(&ctl(&["members", "set", "--copies", "1", "--warden-ttl", "1h", "--http", &all], 11));
     assert!(said.contains("can give a wrong answer") && said.contains("is applied again"), "{said}");
 }
 

@@ -58,7 +58,7 @@ fn a_ring_whose_disk_fails_stays_down_until_it_is_restarted_and_loses_nothing() 
 #[test]
 fn a_ring_is_stopped_rebuilt_and_takes_a_checkpoint_over_while_the_other_serves() {
     let mut rng = Rng::announced("a ring is rebuilt");
-    let (steady, cluster) = (single(), Cluster::of(&Settings::small(), 512 << 10, |_| {}));
+    let (steady, cluster) = (single(), Cluster::of(&Settings::small(), 512 << 10, |_| {}).founded());
     let engines = vec![Some(cluster.sites[0].spawn()), Some(cluster.sites[1].spawn()), None];
     let (mut running, rebuilt) = (Running { cluster: &cluster, engines }, &cluster.sites[2]);
     running.wait_until_serving();

@@ -21,7 +21,7 @@ use crate::site::{LOOPBACK, Settings, Site, assize, free_ports, text};
 fn threads_descriptors_and_memory_stay_level_while_a_ring_restarts_beside_another() {
     let restarts = std::env::var("ASSIZE_RING_RESTARTS").map_or(8, |count| count.parse().expect("a number"));
     let mut rng = Rng::announced("restarts of a ring");
-    let (tls, mut cluster) = (tempfile::tempdir().unwrap(), Cluster::formatted());
+    let (tls, mut cluster) = (tempfile::tempdir().unwrap(), Cluster::formatted().founded());
     let identity = secure(&cluster, tls.path());
     cluster.sites[2].settings.http_port = free_ports(1);
     let steady = Site::new(Settings::with_checkpoints(vec![vec![0]]));

@@ -177,9 +177,9 @@ impl Ended {
             | Ended::Archive(_)
             | Ended::Journal(_)
             | Ended::Recovery(_)
-            | Ended::Format(FormatError::Directory(_) | FormatError::AlreadyFormatted(_)) => {
-                Exit::DataDirectory
-            }
+            | Ended::Format(
+                FormatError::Directory(_) | FormatError::InMemory(_) | FormatError::AlreadyFormatted(_),
+            ) => Exit::DataDirectory,
             Ended::Backup(error) => error.exit(),
             Ended::OutOfReach(refusal) => refusal.exit(),
             Ended::Retrace(

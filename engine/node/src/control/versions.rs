@@ -2,8 +2,8 @@
 //!
 //! The engine's (V1 to V8) moves one way only, and by an operator's order, when every voter is there and speaks the
 //! wanted one: until then any replica may go back to an older program. Where no program can go back, because the
-//! cluster is at a version that none of them speaks, the first leader orders the lowest one by itself; or, in a new
-//! cluster, the one for which `format` has locked its data directory.
+//! cluster is at a version that none of them speaks, the first leader orders the lowest one by itself. A new
+//! cluster's first slot brings the newest one that the connected voters have (V13).
 //!
 //! Every replica says in the handshake which versions its program has. A leader whose operator wants a higher one than
 //! is in force orders it once every voter that it is connected to has it. Who was away and lacks it stops when it comes
@@ -31,6 +31,8 @@ pub struct Program {
     pub logic: Vec<LogicVersion>,
     /// Those of them that reach, and whether each fills an index. A peer does not say that.
     pub(crate) reaching: BTreeMap<LogicVersion, bool>,
+    /// What it begins a new cluster with (V13). A peer does not say that either.
+    pub(crate) first: LogicVersions,
 }
 
 impl Program {
@@ -41,7 +43,18 @@ impl Program {
             .versions()
             .filter_map(|logic| Some((logic, domains.get(logic)?.reach()?.fills())))
             .collect();
-        Program { speaks: domains.speaks(), logic: domains.versions().collect(), reaching }
+        Program {
+            speaks: domains.speaks(),
+            logic: domains.versions().collect(),
+            reaching,
+            first: LogicVersions::NONE,
+        }
+    }
+
+    /// The same program orders these versions if it forms a cluster's first slot, whatever its disk is locked for.
+    #[must_use]
+    pub fn beginning_with(self, first: LogicVersions) -> Program {
+        Program { first, ..self }
     }
 
     fn has(&self, version: LogicVersion) -> bool {
@@ -177,10 +190,15 @@ impl Logic {
     fn engine_to_order(&self) -> Option<Control> {
         let (in_force, lowest) = (self.in_force.engine(), self.program.speaks.lowest);
         let ordered = self.ordered.filter(|ordered| *ordered > in_force && self.lacking(*ordered).is_empty());
-        let is_known = self.peers.values().chain([&self.program]).all(|has| has.has(of_engine(self.lock)));
-        let first = if is_known { self.lock.max(lowest) } else { lowest };
-        let version = if in_force < lowest { Some(first) } else { ordered };
+        let programs = self.peers.values().chain([&self.program]);
+        let first = programs.map(|has| has.speaks.highest).fold(self.first_engine(), EngineVersion::min);
+        let version = if in_force < lowest { Some(first.max(lowest)) } else { ordered };
         version.map(|version| Control::SwitchLogic(of_engine(version)))
+    }
+
+    /// What a cluster goes to whose version no program speaks. A disk that rejoins has a low lock also in a new one.
+    fn first_engine(&self) -> EngineVersion {
+        self.lock.max(self.program.first.engine())
     }
 
     /// SwitchOrdered: what a leader orders in its next slot.
@@ -196,16 +214,18 @@ impl Logic {
         let everywhere = |wanted: &LogicVersion| {
             self.program.has(*wanted) && self.peers.values().all(|has| has.has(*wanted))
         };
-        let domains = self
-            .wanted
+        // Requests wait only for a new cluster's first slot, so that brings the versions of the domains, too.
+        let is_new: bool =
+            self.engine() < self.program.speaks.lowest && self.first_engine() >= EngineVersion::V8;
+        let mut wanted: LogicVersions = if is_new { self.program.first } else { LogicVersions::NONE };
+        self.wanted.iter().for_each(|version| wanted.set(version));
+        let domains = wanted
             .iter()
             .filter(|wanted| !self.published.contains(&wanted.domain))
             .filter(higher)
             .filter_map(|wanted| self.towards(wanted))
             .filter(everywhere)
             .map(Control::SwitchLogic);
-        // Requests wait only for a new cluster's first slot, so that brings the versions of `[logic]`, too.
-        let is_new: bool = self.engine() < self.program.speaks.lowest && self.lock >= EngineVersion::V8;
         match self.engine_to_order() {
             Some(engine) if !is_new => Vec::from([engine]),
             engine => engine.into_iter().chain(domains).take(assize_wire::limits::DOMAINS_MAX).collect(),
@@ -245,7 +265,10 @@ impl Logic {
 
     /// A slot is accepted here.
     pub(crate) fn handle_formed(&mut self, manifest: &Manifest) {
-        if !manifest.controls.is_empty() {
+        // Only the first release began a cluster without a switch.
+        if manifest.controls.is_empty() {
+            self.program.first = LogicVersions::NONE;
+        } else {
             self.formed = Some(manifest.slot);
         }
     }
@@ -253,6 +276,7 @@ impl Logic {
     /// SwitchChosen, LackingStops: a slot is about to be told to the cores. What it switches to and this program lacks
     /// is returned; the slots above it are not to be told.
     pub(crate) fn handle_chosen(&mut self, manifest: &Manifest) -> Option<LogicVersion> {
+        self.program.first = LogicVersions::NONE;
         self.formed = self.formed.filter(|formed| *formed > manifest.slot);
         for version in manifest.switches() {
             self.in_force.set(version);
@@ -284,7 +308,7 @@ mod tests {
     }
 
     fn has(logic: Vec<LogicVersion>) -> Program {
-        Program { speaks: Speaks::THIS, logic, reaching: BTreeMap::new() }
+        Program { speaks: Speaks::THIS, logic, reaching: BTreeMap::new(), first: LogicVersions::NONE }
     }
 
     fn at(engine: EngineVersion, version: u16) -> LogicVersions {
@@ -396,6 +420,26 @@ mod tests {
         assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::FIRST, switch.clone()));
         assert_eq!(logic.handle_chosen(&slot(9, switch)), None);
         assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::V6, Vec::new()));
+    }
+
+    #[test]
+    fn v13_only_the_first_slot_brings_the_newest_versions_that_all_have() {
+        let rejoining = || {
+            let program = has(vec![of(1), of(2)]).beginning_with(at(EngineVersion::NEWEST, 2));
+            let start = LogicStart { program, wanted: LogicVersions::NONE };
+            let place = (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6);
+            Logic::new(start, place, [of(1)].into_iter().collect(), core::iter::empty())
+        };
+        let switch = |engine| Control::SwitchLogic(of_engine(engine));
+        let mut new = rejoining();
+        assert_eq!(new.to_order(), [switch(EngineVersion::NEWEST), Control::SwitchLogic(of(2))]);
+        let speaks = Speaks { highest: EngineVersion::V9, ..Speaks::THIS };
+        new.handle_connected(ReplicaId(1), Program { speaks, ..has(vec![of(1)]) });
+        assert_eq!(new.to_order(), [switch(EngineVersion::V9)]);
+
+        let mut old = rejoining();
+        old.handle_formed(&slot(1, Vec::new()));
+        assert_eq!(old.to_order(), [switch(EngineVersion::V6)]);
     }
 
     /// LackingStops, and never back to a lower version.

@@ -37,7 +37,12 @@ impl Core {
                     match lane {
                         Lane::Control => {
                             let control = control(&mut self.control);
-                            let has = Program { speaks, logic, reaching: Default::default() };
+                            let has = Program {
+                                speaks,
+                                logic,
+                                reaching: Default::default(),
+                                first: assize_wire::LogicVersions::NONE,
+                            };
                             control.handle_connected(peer, generation, has, failure_domain, at, out);
                         }
                         Lane::Shard(shard) => {

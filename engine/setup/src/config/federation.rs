@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use assize_node::bootstrap::Hazard;
+use assize_node::bootstrap::{Founders, Hazard};
 use assize_node::{ElectionTimes, Secret};
 use assize_wire::{List, ReplicaId, ReplicaSet};
 use serde::{Deserialize, Serialize};
@@ -33,8 +33,6 @@ pub struct FederationSection {
         serialize_with = "units::serialize_duration_ns"
     )]
     pub election_timeout: u64,
-    /// Whether a new disk votes only after it has met all founders, and not just a majority (rule R9).
-    pub await_founders: bool,
     /// What carries the bytes between replicas.
     pub transport: Transport,
     /// The RDMA device: `NAME`, or `NAME:PORT` for another port than its first.
@@ -149,6 +147,32 @@ impl Config {
         self.federation.peers().map(|(id, _)| id).chain([self.replica_id()]).collect()
     }
 
+    /// With whom this replica could found a cluster, if its disk were empty.
+    #[must_use]
+    pub fn could_found(&self) -> Founders {
+        self.cluster.as_ref().map_or_else(Founders::default, |_| Founders::of(self.founders()))
+    }
+
+    /// The same without the entries of members that are still to be added (F13). `founders` is how many replicas the
+    /// cluster was formatted for, and its members have never changed.
+    #[must_use]
+    pub fn without_newcomers(&self, founders: u8) -> Config {
+        let mut config: Config = self.clone();
+        if self.names_newcomers(founders) {
+            let mut present: Vec<(ReplicaId, &Peer)> =
+                self.federation.peers().filter(|(id, _)| id.0 < founders).collect();
+            // The place of an entry may be its id.
+            present.sort_by_key(|(id, _)| *id);
+            config.federation.replicas = present.into_iter().map(|(_, peer)| peer.clone()).collect();
+        }
+        config
+    }
+
+    fn names_newcomers(&self, founders: u8) -> bool {
+        let present: usize = self.federation.peers().filter(|(id, _)| id.0 < founders).count();
+        self.cluster.is_some() && present == usize::from(founders) && self.federation.replicas.len() > present
+    }
+
     /// What would go wrong if this member of `list` started with an empty disk (F11). Without `[cluster]` it would
     /// only refuse to start.
     #[must_use]
@@ -169,8 +193,7 @@ impl Default for FederationSection {
         FederationSection {
             replicas: Vec::new(),
             secret_file: PathBuf::from("assize-secret"),
-            leases: true,
-            await_founders: false,
+            leases: false,
             election_timeout: ElectionTimes::DEFAULT.timeout_ns,
             transport: Transport::Tcp,
             rdma_device: String::new(),
@@ -216,7 +239,8 @@ impl ConfigFile {
             ));
         }
         let given = federation.replicas.len();
-        let wanted = agreed.map(|agreed| usize::from(agreed.replicas));
+        let is_growing = agreed.is_some_and(|agreed| self.config.names_newcomers(agreed.replicas));
+        let wanted = agreed.filter(|_| !is_growing).map(|agreed| usize::from(agreed.replicas));
         let accepted = match wanted {
             _ if list.is_some() => None,
             _ if given == 0 && wanted.is_none_or(|wanted| wanted == 1) => None,

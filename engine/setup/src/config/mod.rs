@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `mod.rs` | the sections and their defaults |
 //! | `validate.rs` | the rules between values, the host and the agreed parameters |
+//! | `gone.rs` | keys of earlier releases, which have no effect |
 //! | `error.rs` | the refusal: line, found, accepted |
 //! | `format_args.rs` | the options of `format` that make the agreed parameters (`engine/node/src/agreed.rs`) |
 //! | `federation.rs` | the other replicas, and the secret that all share |
@@ -26,6 +27,7 @@ mod cluster;
 mod error;
 mod federation;
 mod format_args;
+mod gone;
 mod http;
 mod kafka;
 mod memory;
@@ -88,7 +90,10 @@ impl ConfigFile {
         host: &str,
     ) -> Result<ConfigFile, ConfigError> {
         let source = Source { file: file.to_owned(), text: text.to_owned() };
-        let mut config: Config = toml::from_str(text).map_err(|error| source.refuse_toml(&error))?;
+        let mut root = toml::de::DeTable::parse(text).map_err(|error| source.refuse_toml(&error))?;
+        gone::remove(root.get_mut());
+        let mut config = Config::deserialize(toml::de::Deserializer::from(root))
+            .map_err(|error| source.refuse_toml(&error))?;
         unnamed_cpus::choose(&mut config.cores, &source, allowed);
         own_entry::fill_in(&mut config, &source, host)?;
         // H2: these are created if they are missing. Any other path that is a URL names no file, and fails so.
@@ -128,6 +133,7 @@ impl ConfigFile {
         if file.config.failure_domain.is_empty() {
             file.config.failure_domain = std::env::var("ASSIZE_FAILURE_DOMAIN").unwrap_or_default();
         }
+        file.config.rehearsal.volatile_data |= crate::filesystem::is_memory_allowed();
         Ok(file)
     }
 }
@@ -483,6 +489,8 @@ impl Default for Log {
 pub struct Rehearsal {
     /// Whether `assize serve --fault` may commit one.
     pub allow_faults: bool,
+    /// Whether the data directory may lie in memory, where a reboot loses it.
+    pub volatile_data: bool,
     /// Whether the journals may lie on any filesystem, where a power cut loses them.
     pub volatile_journals: bool,
     /// A start leaves the index of history on the disk as if that history were so many times as long.
@@ -500,7 +508,7 @@ impl Rehearsal {
 
 impl Default for Rehearsal {
     fn default() -> Rehearsal {
-        Rehearsal { allow_faults: false, volatile_journals: false, age_factor: 1 }
+        Rehearsal { allow_faults: false, volatile_data: false, volatile_journals: false, age_factor: 1 }
     }
 }
 

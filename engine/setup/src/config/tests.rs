@@ -78,6 +78,17 @@ fn a_wrong_key_is_refused_with_its_line_and_the_keys_there_are() {
 }
 
 #[test]
+fn keys_that_are_gone_have_no_effect_and_are_named() {
+    for text in ["[federation]\nawait_founders = false", "federation = { await_founders = true }"] {
+        let file = ConfigFile::parse(text, "r0.toml").unwrap();
+        assert_eq!(file.config, Config::default());
+        assert_eq!(file.source.gone_keys().unwrap(), "remove federation.await_founders from r0.toml");
+    }
+    assert_eq!(ConfigFile::parse(EXAMPLE, "r0.toml").unwrap().source.gone_keys(), None);
+    assert_eq!(refusal("[federation]\nawait_founders = true\nleases = 1").line, Some(3));
+}
+
+#[test]
 fn a_wrong_type_is_refused_in_plain_words() {
     let error = refusal("[limits]\nwindow = \"many\"");
     assert_eq!((error.line, error.accepted.as_str()), (Some(2), "a whole number from 0 to 4294967295"));

@@ -12,14 +12,17 @@ const FLUSH_PLAUSIBLE_US: u64 = 8;
 const FLUSH_SLOW_P50_US: u64 = 2_000;
 const FLUSH_SLOW_P99_US: u64 = 20_000;
 
-pub(super) fn filesystem(disk: &DiskFacts) -> Finding {
+pub(super) fn filesystem(disk: &DiskFacts, needs: &Needs) -> Finding {
     let name = disk.filesystem.name.as_str();
     let finding = good("filesystem", format!("{name} at {}", disk.directory.display()));
     if disk.filesystem.is_memory {
-        return finding.warn(
-            "it lives in memory (durable: false): everything is lost with the machine",
-            "set data_directory to a directory on a disk (findmnt -t ext4,xfs)",
-        );
+        let wrong = "it lives in memory (durable: false): a reboot loses every answered event";
+        let mend = "set data_directory to a directory on a disk (findmnt -t ext4,xfs)";
+        return if needs.is_durable {
+            finding.fatal(wrong, format!("{mend}. For a test, set [rehearsal] volatile_data = true"))
+        } else {
+            finding.warn(wrong, mend)
+        };
     }
     let unflushed = ["nobarrier", "barrier=0"];
     if let Some(option) = disk.mount_options.split(',').find(|option| unflushed.contains(option)) {

@@ -150,7 +150,7 @@ fn a_memory_filesystem_is_named_as_such() {
         host.disk.flush = Some(Latency { p50_us: 1, p99_us: 2, samples: 400 });
     });
     assert_eq!(findings.len(), 1);
-    assert!(findings[0].verdict == Verdict::Warning && findings[0].wrong.contains("durable: false"));
+    assert!(findings[0].verdict == Verdict::Fatal && findings[0].wrong.contains("durable: false"));
 }
 
 #[test]

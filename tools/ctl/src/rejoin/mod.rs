@@ -82,6 +82,9 @@ pub(crate) fn rejoin(
             members.all
         )));
     }
+    if let Some(others) = others.as_ref().filter(|_| !members.voters.has(file.config.replica_id())) {
+        others.check_files()?;
+    }
     // A directory without the secret would be formatted, and its start refused.
     if list.is_some() {
         file.secrets().map_err(Ended::Config)?;

@@ -14,6 +14,7 @@ use crate::cli::Where;
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
 use crate::remote::Cluster;
+use crate::remote::members::{FILE_READ_WITHIN, founds_again};
 
 /// Those that the command line names.
 pub(super) struct Others {
@@ -49,6 +50,24 @@ impl Others {
                 other.read::<Members>("/v1/members").ok().filter(|told| told.cluster == self.cluster)?;
             ChosenList::from_hex(&told.manifest?)
         })
+    }
+
+    /// F13: a newcomer gets no disk while the files of all that answer could found a cluster without it.
+    pub(super) fn check_files(&self) -> Result<(), Ended> {
+        let until = Instant::now() + FILE_READ_WITHIN;
+        loop {
+            let statuses: Vec<Status> =
+                self.each.iter().filter_map(|(_, other)| other.read("/v1/status").ok()).collect();
+            let alarms: Option<Vec<&str>> = statuses.iter().map(founds_again).collect();
+            let Some(alarm) = alarms.and_then(|alarms| alarms.first().copied()) else { return Ok(()) };
+            if Instant::now() >= until {
+                return Err(Ended::No(format!(
+                    "nothing was formatted. Mend the members' files first: {alarm}"
+                )));
+            }
+            // Nobody tells when a file was read again: whoever waits asks.
+            thread::sleep(LOOKED_EVERY);
+        }
     }
 
     /// Waits for a while until the others have noticed that the replica was stopped.

@@ -1,6 +1,6 @@
 //! `assizectl members match`: the one change after which the members are those of a list.
 
-use assize_api::{Members, Role, Wish};
+use assize_api::{Member, Members, Role, Wish};
 use assize_setup::config::Peer;
 use assize_wire::manifest::ChosenList;
 
@@ -21,6 +21,17 @@ pub(super) fn change(now: &Members, wanted: &[Peer]) -> Result<Option<Change>, E
         now.members.iter().any(|member| member.role != Role::Voter && member.wish == Wish::Vote);
     let going: Vec<u8> =
         going.filter(|member| member.wish != Wish::Go || !is_replacing).map(|member| member.id).collect();
+    let mut leaving: Option<&Member> = None;
+    for (id, address) in &wanted {
+        let Some(member) = now.members.iter().find(|member| member.id == *id) else { continue };
+        if !member.address.eq_ignore_ascii_case(address) {
+            return Err(Ended::No(format!(
+                "member {id} is at {}, and not at {address}. Correct the list, or run `assizectl members move {id} {address}`",
+                member.address
+            )));
+        }
+        leaving = leaving.or(Some(member).filter(|member| member.wish == Wish::Go));
+    }
     wanted.retain(|(id, _)| now.members.iter().all(|member| member.id != *id));
     let next_id: u8 = now
         .manifest
@@ -34,7 +45,11 @@ pub(super) fn change(now: &Members, wanted: &[Peer]) -> Result<Option<Change>, E
     }
     let addresses: Vec<String> = wanted.into_iter().map(|(_, address)| address).collect();
     match (&going[..], &addresses[..]) {
-        ([], []) => Ok(None),
+        ([], []) => leaving.map_or(Ok(None), |Member { id, address, .. }| {
+            Err(Ended::No(format!(
+                "member {id} is being removed. `assizectl members add {address}` takes that back"
+            )))
+        }),
         ([], _) => Ok(Some(Change::Add { addresses, learner: false })),
         (_, []) => Ok(Some(Change::Remove { members: going })),
         (&[member], [address]) => Ok(Some(Change::Replace { member, address: address.clone() })),

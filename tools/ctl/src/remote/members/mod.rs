@@ -14,7 +14,7 @@ use std::io::IsTerminal;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use assize_api::{Member, Members, Received};
+use assize_api::{Member, Members, Received, Status};
 use assize_tools::aside;
 use serde_json::{Value, json};
 
@@ -40,10 +40,9 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
         _ => command,
     };
     if let Some(change) = &command.change {
-        if !command.confirm {
-            ask_before_weakening(change, &view.list)?;
-        }
-        view.list = order(&mut viewer, change, command.confirm, view.list)?;
+        view = check_first_may_go(&mut viewer, view, change)?;
+        let confirmed: bool = command.confirm || ask_before_weakening(change, &view.list)?;
+        view.list = order(&mut viewer, change, Consent { confirmed, files_follow: is_match }, view.list)?;
         viewer.renew_statuses(&mut view);
     }
     let removed: &[u8] = if let Some(Change::Remove { members }) = &command.change { members } else { &[] };
@@ -73,6 +72,31 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
     Ok(Exit::Success)
 }
 
+/// The alarm of a member whose file could found another cluster (F11). An alarm in a status has no code.
+pub(crate) fn founds_again(status: &Status) -> Option<&str> {
+    let standing = status.alarms.iter().filter(|alarm| alarm.standing);
+    standing.map(|alarm| alarm.text.as_str()).find(|text| text.contains(FOUNDS_AGAIN))
+}
+
+/// F14: nobody dials a replica 0 that was removed, and nobody checks its file again.
+fn check_first_may_go(viewer: &mut Viewer, view: View, change: &Change) -> Result<View, Ended> {
+    let goes: bool = match change {
+        Change::Remove { members } => members.contains(&0),
+        Change::Replace { member, .. } => *member == 0,
+        _ => false,
+    };
+    let alarm = |view: &View| {
+        let first: &Member = view.members().find(|member| goes && member.id == 0)?;
+        founds_again(view.status_of(first)?).map(str::to_owned)
+    };
+    let view: View =
+        wait(viewer, view, Some(FILE_READ_WITHIN), |view| alarm(view).is_none(), &mut |_| Ok(()))?;
+    match alarm(&view) {
+        Some(text) => Err(Ended::No(format!("member 0 stays until its file is mended: {text}"))),
+        None => Ok(view),
+    }
+}
+
 /// Repeats the alarm of each member whose configuration no longer survives the loss of its disk (F11).
 fn warn_of_outdated_files(view: &View) {
     for member in view.members() {
@@ -84,23 +108,28 @@ fn warn_of_outdated_files(view: &View) {
     }
 }
 
-/// Fewer copies and a shorter TTL weaken what the cluster promises. A person is asked, and a script is warned.
-fn ask_before_weakening(change: &Change, list: &Members) -> Result<(), Ended> {
-    let Change::Set { warden_ttl, copies, .. } = change else { return Ok(()) };
-    let copies = copies.as_ref().and_then(Value::as_u64).filter(|copies| *copies < list.copies.into());
+/// Fewer copies and a shorter TTL weaken what the cluster promises (M12). True if a person has confirmed that.
+fn ask_before_weakening(change: &Change, list: &Members) -> Result<bool, Ended> {
+    let Change::Set { warden_ttl, copies, .. } = change else { return Ok(false) };
+    let voters = list.members.iter().filter(|member| member.role == assize_api::Role::Voter).count();
+    let majority: u64 = assize_setup::config::default_copies(voters as u8).into();
+    let copies = copies.as_ref().map(|copies| copies.as_u64().unwrap_or(majority));
+    let copies = copies.filter(|copies| *copies < list.copies.into());
     let ttl_ms = warden_ttl.map(|ns| ns / 1_000_000).filter(|ms| *ms < list.keys_live_ms);
     let warnings = [
         copies
             .map(|copies| format!("with copies = {copies}, so many faulty replicas can give a wrong answer")),
         ttl_ms.map(|ms| format!("with that TTL, a retry after more than {} s is applied again", ms / 1000)),
     ];
-    warnings.iter().flatten().for_each(|warning| aside::say(format_args!("assizectl: warning: {warning}")));
-    if warnings == [None, None] || !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
-        return Ok(());
+    let Some(why) = warnings.into_iter().flatten().reduce(|one, other| format!("{one}; {other}")) else {
+        return Ok(false);
+    };
+    if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
+        return Err(Ended::No(format!("{why}. Add --confirm to go ahead all the same")));
     }
-    aside::say(format_args!("Go ahead? Type yes, or add --confirm:"));
+    aside::say(format_args!("assizectl: warning: {why}\nGo ahead? Type yes, or add --confirm:"));
     match std::io::stdin().lines().next() {
-        Some(Ok(answer)) if ["y", "yes"].contains(&answer.trim()) => Ok(()),
+        Some(Ok(answer)) if ["y", "yes"].contains(&answer.trim()) => Ok(true),
         _ => Err(Ended::No("nothing was changed".to_owned())),
     }
 }
@@ -114,12 +143,20 @@ pub(crate) fn watch_member(at: &Where, member: u8, printer: &mut Printer<'_>) ->
     Ok(Exit::Success)
 }
 
+/// What the operator allows an order.
+#[derive(Clone, Copy)]
+struct Consent {
+    confirmed: bool,
+    /// The members' files get the new list afterwards.
+    files_follow: bool,
+}
+
 /// Has the leader record it, and returns the list that has it. An order that a list has already changes nothing, so it
 /// is repeated whenever its end is not known.
 fn order(
     viewer: &mut Viewer,
     change: &Change,
-    confirmed: bool,
+    Consent { confirmed, mut files_follow }: Consent,
     mut seen: Received<Members>,
 ) -> Result<Received<Members>, Ended> {
     let (mut order, until): (Value, Instant) = (change.order(), Instant::now() + ORDERED_WITHIN);
@@ -139,6 +176,11 @@ fn order(
         match title {
             "Not confirmed" => {
                 return Err(Ended::No(format!("{ended}. Add --confirm to go ahead all the same")));
+            }
+            // Only a leader that refuses so knows this field.
+            "Change refused" if files_follow && ended.to_string().contains(FOUNDS_AGAIN) => {
+                order["files_follow"] = std::mem::take(&mut files_follow).into();
+                continue;
             }
             "Change refused" => return Err(Ended::No(ended.to_string())),
             "List changed" | "Not decided" if Instant::now() < until => {}
@@ -213,5 +255,8 @@ fn next_steps(change: &Change, view: &View) -> Vec<String> {
 
 /// Each step waits for the members to say that they are fit, which takes a fraction of a second.
 const REMOVED_WITHIN: Duration = Duration::from_secs(15);
+/// A replica reads its file once a second, and its peers' view of it may be a moment old.
+pub(crate) const FILE_READ_WITHIN: Duration = Duration::from_secs(3);
+const FOUNDS_AGAIN: &str = "could found another cluster";
 const ORDERED_WITHIN: Duration = Duration::from_secs(20);
 const LOOKED_EVERY: Duration = Duration::from_millis(250);

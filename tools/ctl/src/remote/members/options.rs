@@ -15,7 +15,7 @@ pub struct MembersCommand {
     /// Wait until every member has the role that is wished for it
     #[arg(long, global = true)]
     pub watch: bool,
-    /// Go ahead though the cluster then survives less, or a member goes that may have the only copy of something
+    /// Go ahead though the cluster then survives or promises less, or may lose the only copy of something
     #[arg(long, global = true)]
     pub confirm: bool,
     /// What is to change. Without it the members are shown.
