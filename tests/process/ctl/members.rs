@@ -102,7 +102,7 @@ fn a_learner_serves_and_its_backup_is_a_way_out_of_a_lost_majority() {
     machines.members(&["add", &one, &two], 0);
     machines.members(&["add", &learner, "--learner"], 0);
     (1..4).for_each(|id| machines.join(id));
-    machines.members(&["set", "--entity-capacity", "2Ki", "--warden-ttl", "2h", "--watch"], 0);
+    machines.members(&["set", "--entity-capacity", "2Ki", "--warden-ttl", "2h", "--confirm", "--watch"], 0);
     let (at, engine) = (machines.http(3), &machines.engines[&3]);
     assert!(wait_until(DEADLINE, || engine.said().contains("\nserving ").then_some(())).is_some());
     let slot = adjust(&at, 1, 0)["slot"].clone();
