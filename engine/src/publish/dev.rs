@@ -75,6 +75,7 @@ fn prepare(folder: &Path, address: &str, resets: bool, domains: &DomainRegistry)
         "# `assize dev` writes this file at each start.\n\
          data_directory = {}\n\
          cores.pin = false\n\
+         rehearsal.volatile_data = true\n\
          listen = {{ client = \"127.0.0.1:0\", http = \"{address}\" }}\n\
          memory = {{ keys = \"32MiB\", entities = \"256MiB\" }}\n\
          outcomes.changes = true\n\

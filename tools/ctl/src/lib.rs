@@ -155,7 +155,10 @@ fn carry_out(
             cli::Backup::Verify(command) => backup::verify(&command, &domains, printer),
             cli::Backup::Remove(command) => archive::remove(&command, printer),
         },
-        Command::Restore(command) => backup::restore(&command, domains, printer),
+        Command::Restore(command) => {
+            assize_setup::check_durable(&command.data, assize_setup::filesystem::is_memory_allowed())?;
+            backup::restore(&command, domains, printer)
+        }
         Command::Generate(command) => generate::generate(&command, printer),
         Command::Completions(command) => {
             clap_complete::generate(command.shell, &mut Cli::command(), "assizectl", &mut io::stdout());
