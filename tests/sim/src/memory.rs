@@ -46,7 +46,8 @@ impl Replica {
     /// A start may have another budget than the one before. Hashes are cut to a few bits on some disks.
     pub(crate) fn draw_budget(&mut self) {
         if self.shape.draws_budget {
-            let hash_mask: u64 = if (self.budget_seed >> 8).is_multiple_of(4) { 0xf << 60 } else { u64::MAX };
+            let cuts_hashes = self.shape.cuts_hashes.unwrap_or((self.budget_seed >> 8).is_multiple_of(4));
+            let hash_mask: u64 = if cuts_hashes { 0xf << 60 } else { u64::MAX };
             let mut random = Random(self.budget_seed ^ self.starts << 40);
             // A transaction has a stripe to itself if it is longer than a stripe.
             let longest: u32 = if self.shape.changes_members { TRANSACTION_RECORDS_MAX } else { 0 };

@@ -9,15 +9,18 @@ use assize_domain::{EngineReason, StreamTime};
 use assize_wire::event::Event;
 use assize_wire::members::Parameters;
 use assize_wire::outcome::{Origin, Outcome, Status};
-use assize_wire::source::carried;
+use assize_wire::source::{SWEEP_CARRIER_VERSION, carried};
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
-use assize_wire::{Control, EngineVersion, EntityId, EventKey, Hash, List, Position, ShardId, Slot};
+use assize_wire::{
+    Control, DomainId, EngineVersion, EntityId, EventKey, Hash, List, Position, ShardId, Slot,
+};
 
 use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, NOT_DUE, Op, UNREADABLE, VERSION, due_at};
 use crate::left::LoggedSlot;
 use crate::model_sources::ModelSources;
+use crate::model_transactions::Line;
 use crate::modules::model::{Homes, ModelModules, is_leaders_own, is_of_modules};
 use crate::reaching_bank::{is_page, state_of};
 use crate::shape::Agreed;
@@ -321,11 +324,11 @@ impl Model {
                 );
                 let count = u32::from_le_bytes(event.payload().try_into().unwrap()) as usize;
                 let lines = self.transact(&events[index..=index + count], by, time, position);
-                for (index, (ended, domain, changes)) in (position.index..).zip(lines) {
+                for (index, Line { ended, domain, changes }) in (position.index..).zip(lines) {
                     let from: usize = outcomes.len();
                     crate::model_transactions::encode(&ended, domain, (index, origin(&ended)), &mut outcomes);
                     digested.extend_from_slice(&outcomes[from..]);
-                    digest_changes(&mut digested, &changes, self.reaches());
+                    digested.extend(changes);
                     // The key is the head's alone.
                     let key: u128 = if index == position.index { ended.key } else { 0 };
                     self.ended.insert(Position { index, ..position }, Ended { key, ..ended });
@@ -357,10 +360,7 @@ impl Model {
             let first = ended.position.slot;
             match self.compared_from.filter(|_| duplicate) {
                 Some(from) => digest_first_response(&mut digested, &ended, first >= from, has_deadline),
-                None if is_of_modules(event.domain()) => {
-                    self.modules.digest_changes(event.domain(), &mut digested)
-                }
-                None => digest_changes(&mut digested, &changes, self.reaches()),
+                None => digested.extend(self.digest(event.domain(), &changes)),
             }
             crate::seeds::trace!(
                 "    {position:?} at {time}, until {}: {:?} {}",
@@ -374,6 +374,17 @@ impl Model {
             (slot, shard),
             Ran { digest: Hash::of(&digested), outcomes, submitters: stripe.submitters.to_vec() },
         );
+    }
+
+    /// What the Arbiter digests of the last event's changes. The model of modules keeps its own.
+    pub(crate) fn digest(&mut self, domain: DomainId, changes: &Changes) -> Vec<u8> {
+        let mut digested = Vec::new();
+        if is_of_modules(domain) {
+            self.modules.digest_changes(domain, &mut digested);
+        } else {
+            digest_changes(&mut digested, changes, self.reaches());
+        }
+        digested
     }
 
     fn snapshot(&mut self, slot: Slot) {
@@ -393,7 +404,7 @@ impl Model {
                 Some((status, reason, response)) => {
                     (ended(key, status, reason, position, &response), Vec::new())
                 }
-                None => self.apply(key, &Op::decode(event.payload()).unwrap(), position),
+                None => self.apply_event(key, event, position),
             };
         }
         let nothing = |status, reason: u16| (ended(key, status, reason, position, &[]), Vec::new());
@@ -445,9 +456,27 @@ impl Model {
         if is_full && !is_leaders_own(event) {
             return ended(key, Status::Full, 0, position, &[]);
         }
+        let (ended, _) = self.apply_event(key, event, position);
+        if !is_full {
+            self.record(event, event.body().to_vec(), by, &ended);
+        }
+        ended
+    }
+
+    /// Evaluates a valid event of any domain.
+    pub(crate) fn apply_event(
+        &mut self,
+        key: u128,
+        event: &Event<'_>,
+        position: Position,
+    ) -> (Ended, Changes) {
+        if !is_of_modules(event.domain()) {
+            return self.apply(key, &Op::decode(event.payload()).unwrap(), position);
+        }
         let (counts, capacity) = &self.counts[0];
         let mut homes = Homes {
             routing: self.agreed.routing,
+            engine: EngineVersion(self.engine),
             entities: &mut self.at_home,
             is_full: &|home| counts[home] >= *capacity as usize,
         };
@@ -455,13 +484,11 @@ impl Model {
             Ok(response) => ended(key, Status::Applied, 0, position, &response),
             Err((status, reason)) => ended(key, status, reason, position, &[]),
         };
-        if !is_full {
-            self.record(event, event.body().to_vec(), by, &ended);
-        }
-        ended
+        (ended, Vec::new())
     }
 
-    /// A carrier takes its number only if its event ends for good (K34, K35). Also says whose outcome that is.
+    /// A carrier takes its number only if its event ends for good (K34, K35), and that of a sweep only if its event is
+    /// applied (A21). Also says whose outcome that is.
     fn carry<'a>(
         &mut self,
         (carrier, event): (Event<'a>, Event<'a>),
@@ -474,7 +501,7 @@ impl Model {
             return (carrier, (ended(carrier.key().0, status, reason, position, &[]), Vec::new()));
         }
         let (mut outcome, changes) = match event.number() {
-            Some(_) => self.apply(key, &Op::decode(event.payload()).unwrap(), position),
+            Some(_) => self.apply_event(key, &event, position),
             None => self.submit(&event, by, time, position),
         };
         if (outcome.status, outcome.reason) == (Status::Rejected, EngineReason::NoRoom as u16) {
@@ -484,7 +511,13 @@ impl Model {
                 self.warden[slice].recorded.pop_back();
             }
         }
-        if !outcome.first_status.is_recorded() {
+        let is_of_sweep = carrier.version() == SWEEP_CARRIER_VERSION;
+        assert!(
+            !is_of_sweep || self.engine >= EngineVersion::V10.0,
+            "[versions] a sweep's carrier under {}",
+            self.engine
+        );
+        if !outcome.first_status.is_recorded() || is_of_sweep && outcome.status != Status::Applied {
             self.sources = before;
         }
         (event, (outcome, changes))
@@ -644,19 +677,20 @@ fn digest_changes(digested: &mut Vec<u8>, changes: &[(u128, Option<u64>)], reach
     for (account, state) in changes {
         digested.extend_from_slice(&BANK.0.to_le_bytes());
         digested.extend_from_slice(&account.to_le_bytes());
-        digested.push(u8::from(state.is_some()) + 2 * u8::from(is_page(*account)));
-        let state: Vec<u8> = state
-            .map(|it| if reaches { state_of(*account, it) } else { it.to_le_bytes().into() })
-            .unwrap_or_default();
-        digested.push(state.len().min(253) as u8);
-        digested.extend(
-            (state.len() as u16)
-                .to_le_bytes()
-                .into_iter()
-                .filter(|_| state.len() >= 253)
-                .chain(state.iter().copied()),
-        );
+        let state = state.map(|it| if reaches { state_of(*account, it) } else { it.to_le_bytes().into() });
+        digest_state(digested, state.as_deref(), is_page(*account));
     }
+}
+
+/// What follows the id there.
+pub(crate) fn digest_state(digested: &mut Vec<u8>, state: Option<&[u8]>, is_page: bool) {
+    digested.push(u8::from(state.is_some()) + 2 * u8::from(is_page));
+    let state = state.unwrap_or_default();
+    digested.push(state.len().min(253) as u8);
+    if state.len() >= 253 {
+        digested.extend((state.len() as u16).to_le_bytes());
+    }
+    digested.extend(state);
 }
 
 /// Slots between the count that decides whether there is room and the slot it decides for (D5).

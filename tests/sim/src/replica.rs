@@ -544,7 +544,7 @@ impl Replica {
                     self.seen.quarantines += 1;
                 }
                 Output::Module(output) => self.modules.handle_output(output, &mut self.random),
-                Output::Scanned(..) => panic!("nobody asked for a walk"),
+                Output::Scanned(ask, scanned) => self.modules.sweeper.handle_scanned(ask, scanned),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
                 Output::List(list) => {
                     trace!("replica {} adopts {:?}", self.shape.replica, list.summary());

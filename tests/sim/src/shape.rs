@@ -100,6 +100,8 @@ pub struct Shape {
     pub budget: Budget,
     /// Whether each start draws that anew (G1).
     pub draws_budget: bool,
+    /// Whether those budgets cut hashes to four bits, unless each disk draws that.
+    pub cuts_hashes: Option<bool>,
     /// Whether those budgets are all so small that starts leave much bare (G46).
     pub starts_late: bool,
     /// What the disk makes of its promises.
@@ -177,6 +179,7 @@ impl Shape {
             entity_capacity: 1000,
             budget: crate::memory::WHOLE,
             draws_budget: false,
+            cuts_hashes: None,
             starts_late: false,
             honesty: Honesty::Honest,
             failure_domain: None,

@@ -10,6 +10,7 @@ use Runs::{Drawn, Script};
 use assize_shards::Rehearsal;
 use assize_sim::cluster::options::ClusterOptions;
 use assize_sim::cluster::runner::{Kind, STEPS};
+use assize_sim::cluster::sweep_cases::Mishap;
 use assize_sim::cluster::{ClusterWorld as World, scenario};
 use assize_sim::seeds::{caught, caught_by};
 use assize_wal::memory::Random;
@@ -131,6 +132,9 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::MemoryNotReset, Drawn(Kind::Modules), 6, "outputs"),
     (Canary::SwitchBeforeLoad, Drawn(Kind::Modules), 0, "modules"),
     (Canary::AdmittedAcrossSwitch, Drawn(Kind::Modules), 2, "outputs"),
+    (Canary::SweepPlaceForgotten, Script(|seed| World::beside_a_stuck_sweep(seed, Mishap::Kill)), 0, "sweeps"),
+    (Canary::SweepPlaceForgotten, Drawn(Kind::Sweeps), 0, "sweeps"),
+    (Canary::FailedStepTaken, Script(|seed| World::beside_a_stuck_sweep(seed, Mishap::Kill)), 0, "outputs, sweeps"),
     (Canary::TimersNotRebuilt, Script(World::beside_a_stuck_timer), 0, "liveness"),
     (Canary::OneShardFired, Script(World::beside_a_stuck_timer), 0, "liveness"),
     (Canary::FiredUnchecked, Script(World::beside_a_stuck_timer), 0, "outputs"),

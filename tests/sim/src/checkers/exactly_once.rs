@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use assize_wire::outcome::{Outcome, Status};
+use assize_wire::source::swept_place;
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::{Position, ShardId, Slot};
@@ -52,7 +53,10 @@ impl ExactlyOnce {
                 // A source's number counts once, whoever sent it. Opening has none, and may be repeated.
                 // A member of a transaction counts with its head.
                 let key = if event.number().is_some() { event.key().0 >> 64 << 64 } else { event.key().0 };
-                if event.number() != Some(0) && (key, event.deadline().0) != (0, 0) {
+                // A sweep's event that has failed leaves its number to the next try (A21).
+                let is_free =
+                    swept_place(&event).is_some() && model.ended[&position].status != Status::Applied;
+                if event.number() != Some(0) && (key, event.deadline().0) != (0, 0) && !is_free {
                     self.submissions.insert(position, (key, event.deadline().0));
                 }
                 self.evaluate(position, model.ended[&position].status);

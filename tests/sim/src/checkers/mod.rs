@@ -11,12 +11,14 @@ mod compared;
 mod copies;
 mod durability;
 mod exactly_once;
+mod indexes;
 mod linearizable;
 mod lists;
 mod liveness;
 mod outputs;
 pub(crate) mod owed;
 mod reads;
+mod sweeps;
 mod timers;
 mod watermarks;
 
@@ -67,6 +69,7 @@ pub struct Checkers {
     ballots: Ballots,
     told: Told,
     timers: timers::Timers,
+    pub(crate) sweeps: sweeps::Sweeps,
     clock: Clock,
     copies: Copies,
     compared: Compared,
@@ -95,6 +98,7 @@ impl Checkers {
             ballots: Ballots::default(),
             told: Told::default(),
             timers: timers::Timers::default(),
+            sweeps: sweeps::Sweeps::default(),
             clock: Clock::default(),
             copies: Copies::new(),
             compared: Compared::new(),
@@ -152,6 +156,8 @@ impl Checkers {
             self.exactly_once.slot(&slot, &self.model);
             self.timers.slot(&slot, &self.model, self.clock.now_ns);
             books::slot(&self.model);
+            self.sweeps.slot(&slot, &self.model);
+            indexes::slot(&self.model);
         }
         while let Some(stored) = recorder.poll_stored() {
             durability::published(stored.slot, &self.model);
@@ -177,6 +183,15 @@ impl Checkers {
             self.compared.active(replica, slot, digest, &self.agreement.lists);
         } else {
             self.compared.reported(replica, slot, digest, self.wrong[replica] || self.rehearses[replica]);
+        }
+    }
+
+    /// A replica says that a version of the module has nothing more to sweep or to fill.
+    pub(crate) fn swept(&self, version: u16) {
+        let modules = &self.model.modules;
+        if let Some(in_force) = modules.in_force.as_ref().filter(|_| modules.version() == Some(version)) {
+            self.sweeps.completed(&in_force.description);
+            indexes::whole(&self.model);
         }
     }
 

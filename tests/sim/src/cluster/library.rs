@@ -21,6 +21,7 @@ use super::Cluster;
 use crate::bank::{BANK, Bank, Op, VERSION};
 use crate::checkers::{Checkers, hold};
 use crate::model::Model;
+use crate::modules::edition::{Edition, TALLY};
 use crate::options::Mix;
 use crate::seeds::trace;
 
@@ -36,6 +37,8 @@ pub(super) struct Library {
     transaction_percent: u64,
     /// It gives some events deadlines of its own, from passed ones to those beyond the TTL (N18).
     pub(super) draws_deadlines: bool,
+    /// Half of its requests are transactions of the module, if there is one.
+    pub(super) uses_modules: bool,
     /// The tickets of transactions, and those with keys of their own, to be submitted again.
     transactions: (BTreeSet<Ticket>, Vec<NewEvent>),
     /// When the log last decided one of its events.
@@ -77,6 +80,7 @@ impl Library {
             given: replicas,
             transaction_percent,
             draws_deadlines: false,
+            uses_modules: false,
             transactions: Default::default(),
             sockets: Vec::new(),
             decided_at: Tick(0),
@@ -98,9 +102,12 @@ impl Library {
     }
 
     /// Perhaps submits a request.
-    pub(super) fn act(&mut self, mix: &Mix, cluster: &Cluster) {
+    pub(super) fn act(&mut self, mix: &Mix, edition: Option<Edition>, cluster: &Cluster) {
         if self.core.welcome().is_none() || self.random.below(ACT_ONE_IN) > 0 {
             return;
+        }
+        if let Some(edition) = edition.filter(|_| self.uses_modules && self.random.below(2) == 0) {
+            return self.transact_with_module(edition, mix, cluster);
         }
         if self.transaction_percent > 0 && self.random.below(100) < self.transaction_percent {
             return self.transact(mix, cluster);
@@ -108,6 +115,19 @@ impl Library {
         let count = 1 + self.random.below(REQUEST_EVENTS_MAX);
         let ops: Vec<Op> = (0..count).map(|_| mix.draw_op(&mut self.random)).collect();
         self.submit(&ops, cluster);
+    }
+
+    /// Submits one transaction of the module's events, with a few of the bank's among them.
+    fn transact_with_module(&mut self, edition: Edition, mix: &Mix, cluster: &Cluster) {
+        let mut events = Vec::new();
+        for _ in 0..=self.random.below(MODULE_TRANSACTION_EVENTS_MAX) {
+            events.push(match self.random.below(8) {
+                0 => NewEvent::new(BANK, VERSION, mix.draw_op(&mut self.random).encode()),
+                _ => NewEvent::new(TALLY, VERSION, edition.draw_event(&mut self.random)),
+            });
+        }
+        let whole = NewEvent::all(&events).expect("they are plain");
+        self.transactions.0.extend(self.core.enqueue(&whole, draw_key(&mut self.random), tick(cluster)));
     }
 
     /// Submits a few transactions, or an earlier one again: as it was, or with another last event.
@@ -421,3 +441,5 @@ const ACT_ONE_IN: u64 = 60;
 const REQUEST_EVENTS_MAX: u64 = 5;
 /// Members of a transaction: a few more than the agreed stripe allows.
 pub(super) const TRANSACTION_EVENTS_MAX: u64 = 56;
+/// Those of a module's transaction. With their head they fit any stripe of such a run.
+pub(super) const MODULE_TRANSACTION_EVENTS_MAX: u64 = 6;

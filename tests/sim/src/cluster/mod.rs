@@ -11,6 +11,8 @@
 //! | `flooders.rs` | clients that send reads and queries without waiting |
 //! | `library.rs` | a program that uses the client library |
 //! | `author.rs` | an author who publishes modules |
+//! | `sweeps.rs` | the entities that those modules sweep, and clients that mend them |
+//! | `sweep_cases.rs` | one mishap in the middle of a sweep |
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
 //! | `faults.rs` | what goes wrong, and what must be survivable |
 //! | `hand_overs.rs` | leaders that an operator has hand over |
@@ -49,6 +51,8 @@ mod senders;
 mod set_back;
 mod single;
 mod spoil;
+pub mod sweep_cases;
+mod sweeps;
 mod timer_cases;
 pub mod world;
 
@@ -304,6 +308,8 @@ fn machine(options: &ClusterOptions, shape: Shape, seed: u64) -> Replica {
     replica.driven = !options.is_single;
     if options.transaction_percent > 0 {
         replica.whole_events = library::TRANSACTION_EVENTS_MAX + 1;
+    } else if options.sweeps {
+        replica.whole_events = library::MODULE_TRANSACTION_EVENTS_MAX + 1;
     }
     let goes_wrong = |wrong: usize| {
         let is_wrong_founder = options.shapes.get(wrong).is_some_and(|shape| shape.rehearsal.is_some());

@@ -55,6 +55,8 @@ pub struct ClusterOptions {
     pub floods: bool,
     /// Once in so many steps an author publishes a module, if there is an author.
     pub publish_one_in: Option<u64>,
+    /// Whether those modules have sweeps and indexes.
+    pub sweeps: bool,
     /// Whether clients have names, under every other seed.
     pub identities: bool,
     /// How long a client waits for an answer.
@@ -100,6 +102,7 @@ impl ClusterOptions {
             senders: true,
             floods: false,
             publish_one_in: None,
+            sweeps: false,
             identities: true,
             patience_ns: 2_000_000_000,
             mix: Mix::CALM,
@@ -161,6 +164,16 @@ impl ClusterOptions {
         }
         faults.down_ns = faults.down_ns.min(200_000_000);
         self
+    }
+
+    /// The same with modules that have sweeps and indexes.
+    #[must_use]
+    pub fn with_sweeps(self, random: &mut Random) -> ClusterOptions {
+        let mut options = ClusterOptions { sweeps: true, ..self.with_modules(random) };
+        // A sweep's place is a hash, so all replicas must cut alike. Many entities then share a place.
+        let cuts_hashes = Some(random.below(3) == 0);
+        options.shapes.iter_mut().for_each(|shape| shape.cuts_hashes = cuts_hashes);
+        options
     }
 
     /// Checkpoints are taken, and logs recycled. Whoever lacks what was recycled needs a checkpoint of a peer.

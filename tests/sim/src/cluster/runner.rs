@@ -44,6 +44,8 @@ pub enum Kind {
     Late,
     /// A cluster to which an author publishes modules.
     Modules,
+    /// The same with sweeps, indexes and transactions.
+    Sweeps,
     /// A single replica, and everything at once.
     SingleSwarm,
     /// The same without faults.
@@ -58,7 +60,7 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, as they are named on the command line.
-    pub const NAMED: [(Kind, &str); 20] = [
+    pub const NAMED: [(Kind, &str); 21] = [
         (Kind::Swarm, "cluster"),
         (Kind::Load, "cluster-load"),
         (Kind::Checkpoints, "cluster-checkpoints"),
@@ -74,6 +76,7 @@ impl Kind {
         (Kind::Flood, "flood"),
         (Kind::Late, "late"),
         (Kind::Modules, "modules"),
+        (Kind::Sweeps, "sweeps"),
         (Kind::SingleSwarm, "swarm"),
         (Kind::SingleLoad, "load"),
         (Kind::SingleCrash, "crash"),
@@ -183,6 +186,16 @@ pub struct Summary {
     pub publishes_interrupted: u64,
     /// Events that a module evaluated.
     pub module_events: u64,
+    /// Transactions with such events that were applied.
+    pub module_transactions: u64,
+    /// Versions that filled an index.
+    pub fills: u64,
+    /// Sweeps that met all their entities.
+    pub sweeps: u64,
+    /// Events of sweeps that were applied.
+    pub sweep_events: u64,
+    /// Those that were rejected.
+    pub sweep_events_rejected: u64,
     /// Virtual time, in milliseconds.
     pub milliseconds: u64,
 }
@@ -277,6 +290,11 @@ impl Summary {
             modules_back: modules.versions.values().filter(|version| version.undoes.is_some()).count() as u64,
             publishes_interrupted: world.author.as_ref().map_or(0, |author| author.interrupted),
             module_events: modules.evaluated,
+            module_transactions: modules.transactions,
+            fills: modules.versions.values().filter(|version| version.fills).count() as u64,
+            sweeps: world.checkers.sweeps.complete(),
+            sweep_events: world.checkers.sweeps.applied,
+            sweep_events_rejected: world.checkers.sweeps.rejected,
             milliseconds: world.cluster.now_ns / 1_000_000,
         }
     }
@@ -315,6 +333,11 @@ impl Summary {
             modules_back: self.modules_back + other.modules_back,
             publishes_interrupted: self.publishes_interrupted + other.publishes_interrupted,
             module_events: self.module_events + other.module_events,
+            module_transactions: self.module_transactions + other.module_transactions,
+            fills: self.fills + other.fills,
+            sweeps: self.sweeps + other.sweeps,
+            sweep_events: self.sweep_events + other.sweep_events,
+            sweep_events_rejected: self.sweep_events_rejected + other.sweep_events_rejected,
             milliseconds: self.milliseconds + other.milliseconds,
         }
     }

@@ -19,6 +19,9 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if kind == Kind::Modules {
         return with_modules(seed);
     }
+    if kind == Kind::Sweeps {
+        return with_sweeps(seed);
+    }
     if kind == Kind::Flood {
         let kind = [Kind::Reach, Kind::Reach, Kind::Reach, Kind::Swarm, Kind::Memory][seed as usize % 5];
         return options(seed, kind).with_floods(&mut Random(seed ^ 0x00f1_00d0));
@@ -74,6 +77,14 @@ fn with_modules(seed: u64) -> ClusterOptions {
     let drawn = [seed, random.next_u64()].map(|of| options(of, kinds[seed as usize % kinds.len()]));
     let options = drawn[usize::from(drawn[0].replicas > 3)].with_modules(&mut random);
     if random.below(3) == 0 { options.with_budgets(&mut random) } else { options }
+}
+
+fn with_sweeps(seed: u64) -> ClusterOptions {
+    let mut random = Random(seed ^ 0x005e_ee95);
+    let kind = [Kind::Checkpoints, Kind::RejoinCheckpoints, Kind::Swarm][seed as usize % 3];
+    let drawn = [seed, random.next_u64()].map(|of| options(of, kind));
+    let options = drawn[usize::from(drawn[0].replicas > 3)].with_sweeps(&mut random);
+    if random.below(2) == 0 { options.with_budgets(&mut random) } else { options }
 }
 
 /// Those of a kind that builds on no other.
@@ -141,9 +152,16 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     crate::seeds::trace!("{options:?}");
     let mut world = ClusterWorld::format(options, seed);
     // Faults delay a publish for long, so most runs begin with a module.
-    if !seed.is_multiple_of(4) {
+    if options.sweeps {
+        world.begin_books();
+        // Half of the runs begin with an author's sweep, and the others with the fill before it.
+        if seed % 4 < 2 {
+            world.publish_one_more();
+        }
+    } else if !seed.is_multiple_of(4) {
         world.publish_one_more();
     }
+    let first_step = if options.sweeps { world.cluster.steps } else { 0 };
     let mut copy = None;
     // A change of the members takes several lists, and a new machine its checkpoint. A publish takes many slots.
     let steps = if options.publish_one_in.is_some() {
@@ -155,8 +173,9 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     } else {
         steps
     };
-    while world.cluster.steps < steps {
-        if let Some((at, _)) = options.set_back.filter(|(_, step)| *step == world.cluster.steps) {
+    while world.cluster.steps < first_step + steps {
+        if let Some((at, _)) = options.set_back.filter(|(_, step)| first_step + *step == world.cluster.steps)
+        {
             copy = Some((at, world.copy_disk(at)));
         }
         world.act_and_step();
@@ -165,6 +184,9 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     world.finish();
     if options.publish_one_in.is_some() {
         world.publish_one_more();
+        if options.sweeps {
+            world.finish_sweeps();
+        }
         world.finish();
     }
     // One voter of three or five may fail.

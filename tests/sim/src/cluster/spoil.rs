@@ -32,13 +32,8 @@ pub(super) fn spoil_parts(bytes: &[u8], random: &mut Random) -> Vec<u8> {
 /// In whichever version the connection has.
 fn parse(bytes: &[u8]) -> PeerParsed<'_> {
     let of = |version| PeerFrame::parse(bytes, PEER_PAYLOAD_BYTES_MAX, version);
-    of(EngineVersion::V6)
-        .or_else(|_| of(EngineVersion::V7))
-        .or_else(|_| of(EngineVersion::V8))
-        .or_else(|_| of(EngineVersion::V9))
-        .or_else(|_| of(EngineVersion::V10))
-        .or_else(|_| of(EngineVersion::TRIAL))
-        .expect("a replica sends frames")
+    let mut versions = (EngineVersion::V6.0..=EngineVersion::TRIAL.0).map(EngineVersion);
+    versions.find_map(|version| of(version).ok()).expect("a replica sends frames")
 }
 
 /// Whether the digest of its checkpoint covers all of it.

@@ -46,6 +46,7 @@ impl ClusterWorld {
         let ClusterOptions { clients, mix, patience_ns, replicas, .. } = *options;
         let mut library =
             Library::new(replicas.into(), shape.changes_members, options.transaction_percent, seed);
+        library.uses_modules = options.sweeps || options.transaction_percent > 0;
         library.draws_deadlines = options.floods && seed.is_multiple_of(2);
         ClusterWorld {
             cluster: Cluster::format(options, seed),
@@ -61,7 +62,7 @@ impl ClusterWorld {
             library,
             senders: options.senders.then(|| Senders::new(seed)),
             flooders: options.floods.then(|| Flooders::new(mix.accounts, seed)),
-            author: options.publish_one_in.map(|one_in| Author::new(one_in, seed)),
+            author: options.publish_one_in.map(|one_in| Author::new(one_in, options.sweeps, seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             operator: Operator::new(options),
             marks: vec![assize_consensus::Watermarks::default(); IDS_MAX],
@@ -103,7 +104,7 @@ impl ClusterWorld {
             self.clients.act(&mut self.cluster, &mut self.checkers);
         }
         if self.author.is_none() || self.library.unanswered() == 0 {
-            self.library.act(&self.clients.mix, &self.cluster);
+            self.library.act(&self.clients.mix, self.clients.edition, &self.cluster);
         }
         // Only an idle leader outlives its lease, so senders rest with the clients.
         if let Some(senders) = self.senders.as_mut().filter(|_| !self.clients.quiet) {
@@ -113,7 +114,8 @@ impl ClusterWorld {
             flooders.act(&mut self.cluster, &self.checkers);
         }
         self.perhaps_publish();
-        self.perhaps_interrupt_switch();
+        self.perhaps_thaw();
+        self.perhaps_interrupt_author();
         self.go_wrong();
         self.step();
     }
@@ -134,6 +136,9 @@ impl ClusterWorld {
         }
         if let Some(author) = &mut self.author {
             author.take(&mut self.cluster.replicas, &self.checkers.model);
+        }
+        if self.has_sweeps() {
+            self.step_sweepers();
         }
         // The library sends nothing before it has connected.
         if !self.cluster.is_single() {

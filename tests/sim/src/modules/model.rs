@@ -10,10 +10,13 @@ use assize_test_modules::DOOMED;
 use assize_wire::event::Event;
 use assize_wire::outcome::Status;
 use assize_wire::routing::Routing;
-use assize_wire::{DomainId, EntityId, Hash, LogicVersion, Slot};
+use assize_wire::{DomainId, EngineVersion, EntityId, Hash, LogicVersion, Slot};
 
+use super::books::{COUNTER, kind_of};
+use super::books_model::{InForce, is_fill, total_in};
 use super::edition::{ADD, COUNT, DROP, Edition, RECUR, SPIN, TALLY};
 use crate::checkers::hold;
+use crate::model::digest_state;
 
 /// The states of both domains.
 pub(crate) type States = BTreeMap<(DomainId, u128), Vec<u8>>;
@@ -41,6 +44,20 @@ pub(crate) struct ModelModules {
     changed: Changes,
     /// Events that a module has evaluated.
     pub(crate) evaluated: u64,
+    /// Those that have added an entity to a new index.
+    pub(crate) filled: u64,
+    /// Transactions with one of them that were applied.
+    pub(crate) transactions: u64,
+    /// In a run of `Books`.
+    pub(crate) in_force: Option<InForce>,
+    /// The entities of the module that were removed, in that order.
+    pub(crate) removed: Vec<u128>,
+}
+
+/// What a transaction puts back if it fails.
+pub(crate) struct Savepoint {
+    states: Arc<States>,
+    removed: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -49,18 +66,24 @@ pub(crate) struct Switched {
     pub(crate) edition: Edition,
     /// The version that it has taken back.
     pub(crate) undoes: Option<u16>,
+    /// It only fills an index, with the code of the version before it (Z11).
+    pub(crate) fills: bool,
     /// An event has come behind the switch (Z16).
     pub(crate) is_followed: bool,
 }
 
-type Changes = Vec<(u128, Option<Vec<u8>>)>;
+pub(super) type Changes = Vec<(u128, Option<Vec<u8>>)>;
+
+/// The response and the changes of an applied event.
+pub(super) type Applied = (Vec<u8>, Changes);
 
 /// The status and the reason of an event that is not applied.
-type Failed = (Status, u16);
+pub(super) type Failed = (Status, u16);
 
 /// The shards as homes of all domains (D5).
 pub(crate) struct Homes<'a> {
     pub(crate) routing: Routing,
+    pub(crate) engine: EngineVersion,
     pub(crate) entities: &'a mut [usize],
     pub(crate) is_full: &'a dyn Fn(usize) -> bool,
 }
@@ -80,7 +103,21 @@ impl ModelModules {
 
     /// Counters whose timers are due.
     pub(crate) fn timers(&self) -> usize {
-        self.states.range((TALLY, 0)..).filter(|((_, counter), _)| self.is_due(*counter)).count()
+        self.entities(COUNTER).filter(|(counter, _)| self.is_due(*counter)).count()
+    }
+
+    /// The entities and the pages of the module.
+    pub(crate) fn of_module(&self) -> impl Iterator<Item = (u128, &[u8])> {
+        self.states.range((TALLY, 0)..).map(|((_, id), state)| (*id, &state[..]))
+    }
+
+    pub(crate) fn savepoint(&self) -> Savepoint {
+        Savepoint { states: Arc::clone(&self.states), removed: self.removed.len() }
+    }
+
+    pub(crate) fn roll_back(&mut self, to: Savepoint) {
+        self.states = to.states;
+        self.removed.truncate(to.removed);
     }
 
     /// The events of a slot have run. A start from its checkpoint must find the module in force.
@@ -102,14 +139,17 @@ impl ModelModules {
             panic!("[modules] Z6: slot {slot} switches to {to}, which is not stored")
         };
         let edition = Edition::in_code(&code).expect("each edition has its label");
-        let undoes = self.version().filter(|_| holder != to.version);
+        self.in_force = edition.sweeps.then(|| InForce::load(to, &self.states));
+        let fills =
+            self.edition() == Some(edition) && self.in_force.as_ref().is_some_and(InForce::fills_index);
+        let undoes = self.version().filter(|_| holder != to.version && !fills);
         if undoes.is_some() {
             self.lineage.pop();
             hold!("modules", self.edition() == Some(edition), "Z12: {to} goes back to {edition:?}");
-        } else {
+        } else if !fills {
             self.lineage.push(edition);
         }
-        self.versions.insert(to.version, Switched { slot, edition, undoes, is_followed: false });
+        self.versions.insert(to.version, Switched { slot, edition, undoes, fills, is_followed: false });
     }
 
     /// The code of a version that is sealed and whole, and the version that has stored it.
@@ -143,13 +183,16 @@ impl ModelModules {
     pub(crate) fn apply(&mut self, event: &Event<'_>, homes: &mut Homes<'_>) -> Result<Vec<u8>, Failed> {
         let domain = event.domain();
         self.evaluated += u64::from(domain == TALLY);
-        let (response, changes) =
+        self.filled += u64::from(domain == TALLY && is_fill(event.payload()));
+        let (response, mut changes) =
             if domain == TALLY { self.tally(event.payload())? } else { self.catalog(event.payload())? };
         let is_partitioned = self.edition().is_some_and(Edition::is_partitioned);
         let routing = homes.routing;
-        let home = |id: u128| match domain {
-            TALLY if is_partitioned => (id >> 32) as u32 as usize % usize::from(routing.shards),
-            TALLY => routing.home_of(TALLY, EntityId(id)).0.into(),
+        let books = self.in_force.as_ref().filter(|_| domain == TALLY);
+        let home = |id: u128| match (domain, books) {
+            (TALLY, Some(books)) => books.domains.home_of(&routing, TALLY, EntityId(id)).0.into(),
+            (TALLY, _) if is_partitioned => (id >> 32) as u32 as usize % usize::from(routing.shards),
+            (TALLY, _) => routing.home_of(TALLY, EntityId(id)).0.into(),
             _ => 0,
         };
         let mut new =
@@ -157,7 +200,11 @@ impl ModelModules {
         if new.any(|(id, _)| (homes.is_full)(home(*id))) {
             return Err((Status::Rejected, EngineReason::NoRoom as u16));
         }
+        if let Some(books) = books {
+            changes = books.with_pages(event, &changes, &self.states, homes.engine);
+        }
         for (id, state) in &changes {
+            self.removed.extend((domain == TALLY && state.is_none()).then_some(*id));
             let states = Arc::make_mut(&mut self.states);
             homes.entities[home(*id)] -= usize::from(states.remove(&(domain, *id)).is_some());
             homes.entities[home(*id)] += usize::from(state.is_some());
@@ -173,12 +220,12 @@ impl ModelModules {
         for (id, state) in self.changed.drain(..) {
             digested.extend(domain.0.to_le_bytes());
             digested.extend(id.to_le_bytes());
-            digested.extend([state.is_some().into(), state.as_ref().map_or(0, Vec::len) as u8]);
-            digested.extend(state.unwrap_or_default());
+            let is_page = domain == TALLY && kind_of(id) == 0;
+            digest_state(digested, state.as_deref(), is_page);
         }
     }
 
-    fn catalog(&self, payload: &[u8]) -> Result<(Vec<u8>, Changes), Failed> {
+    fn catalog(&self, payload: &[u8]) -> Result<Applied, Failed> {
         let (what, first, rest) = split(payload);
         let ids = (0..).map(|piece: u128| first + (piece << 32));
         if what == REMOVE {
@@ -191,15 +238,17 @@ impl ModelModules {
         Ok((if first >> 120 == SEAL { first.to_le_bytes()[8..12].to_vec() } else { Vec::new() }, changes))
     }
 
-    fn tally(&self, payload: &[u8]) -> Result<(Vec<u8>, Changes), Failed> {
+    fn tally(&self, payload: &[u8]) -> Result<Applied, Failed> {
         let edition = self.edition().expect("[modules] Z8: no event is admitted before its domain");
         let (what, counter, rest) = split(payload);
         if what == TIMER_TAG {
             return if self.is_due(counter) { self.tally(rest) } else { Err((Status::Rejected, NOT_DUE)) };
         }
+        if edition.sweeps {
+            return self.books(edition, payload);
+        }
         let amount = u64::from_le_bytes(rest.try_into().unwrap());
-        let answer =
-            |number: u64, changes: Changes| Ok(([&[0][..], &number.to_le_bytes()].concat(), changes));
+        let answer = |number: u64, changes: Changes| Ok(answer(number, changes));
         match what {
             ADD if edition.factor() == 0 => Err((Status::Fault, 0)),
             ADD if amount == 0 => Err((Status::Rejected, NOTHING)),
@@ -216,8 +265,8 @@ impl ModelModules {
         }
     }
 
-    fn total(&self, counter: u128) -> Option<u64> {
-        self.states.get(&(TALLY, counter)).map(|state| u64::from_le_bytes(state[..].try_into().unwrap()))
+    pub(super) fn total(&self, entity: u128) -> Option<u64> {
+        self.states.get(&(TALLY, entity)).map(|state| total_in(state))
     }
 
     fn is_due(&self, counter: u128) -> bool {
@@ -225,8 +274,12 @@ impl ModelModules {
     }
 }
 
+pub(super) fn answer(number: u64, changes: Changes) -> Applied {
+    ([&[0][..], &number.to_le_bytes()].concat(), changes)
+}
+
 /// The events of both domains begin with one byte and an id.
-fn split(payload: &[u8]) -> (u8, u128, &[u8]) {
+pub(crate) fn split(payload: &[u8]) -> (u8, u128, &[u8]) {
     let (id, rest) = payload[1..].split_first_chunk().unwrap();
     (payload[0], u128::from_le_bytes(*id), rest)
 }
@@ -243,5 +296,5 @@ const EXISTS: u16 = 2;
 
 // The reasons of `Tally`.
 const NOTHING: u16 = 1;
-const NOT_FOUND: u16 = 257;
+pub(super) const NOT_FOUND: u16 = 257;
 const NOT_DUE: u16 = 259;

@@ -9,15 +9,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use assize_domain::DomainRegistry;
 use assize_domain::modules::{Reply, Request};
+use assize_domain::{Domain, DomainRegistry};
 use assize_module::{
-    EventLimits, Leader, LoadError, Loader, Published, Refusal, Runtime, Sweeping, Wish, publish,
+    EventLimits, Fit, Leader, LoadError, Loader, Published, Refusal, Runtime, Sweeping, Wish, publish,
 };
 use assize_node::{CoreMessage, ModuleMessage, ModuleNews, ModuleOutput, ToControl};
 use assize_wal::memory::Random;
 use assize_wire::{LogicVersion, LogicVersions, ShardId};
 
+use super::sweeper::{Readings, Sweeper};
 use crate::checkers::hold;
 use crate::replica::Replica;
 use crate::seeds::trace;
@@ -35,6 +36,7 @@ pub(crate) struct Shell {
     running: BTreeMap<Thread, Pin<Box<dyn Future<Output = ()>>>>,
     /// Those that can go on, and how often the schedule must pick each before it does.
     awake: BTreeMap<Thread, u64>,
+    pub(crate) sweeper: Sweeper,
 }
 
 #[derive(Default)]
@@ -75,6 +77,10 @@ impl Shell {
         };
         self.running.insert(Thread::Publisher, Box::pin(work));
         self.wake(Thread::Publisher, random);
+    }
+
+    pub(super) fn domains(&self) -> Arc<DomainRegistry> {
+        Arc::clone(&self.shared.borrow().domains)
     }
 
     pub(crate) fn is_publishing(&self) -> bool {
@@ -135,7 +141,7 @@ impl Shell {
     }
 
     fn line(&self, thread: Thread) -> Line {
-        Line { shared: Rc::clone(&self.shared), thread }
+        Line { shared: Rc::clone(&self.shared), thread, sweeps: Rc::clone(&self.sweeper.readings) }
     }
 }
 
@@ -160,6 +166,7 @@ impl Replica {
 struct Line {
     shared: Rc<RefCell<Shared>>,
     thread: Thread,
+    sweeps: Readings,
 }
 
 impl Line {
@@ -221,7 +228,13 @@ impl Leader for Line {
     }
 
     fn sweeping(&mut self, logic: LogicVersion) -> Sweeping {
-        unreachable!("no edition has an index or a sweep, but {logic} fills one")
+        self.sweeps.borrow().get(&logic.version).copied().unwrap_or(Sweeping::UnderWay)
+    }
+
+    async fn fit(&mut self, _: &dyn Domain) -> Fit {
+        unreachable!(
+            "only an index that begins with an id can lack a place for an entity, and no edition has one"
+        )
     }
 
     /// The drawn delays decide whether a replica has loaded the module before the switch.

@@ -14,6 +14,7 @@ mod purge;
 mod quarantine;
 mod skeleton;
 mod swarm;
+mod sweeps;
 mod upgrade;
 
 #[global_allocator]
