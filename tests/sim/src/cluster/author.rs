@@ -160,7 +160,7 @@ impl ClusterWorld {
         let at = self.cluster.leader().filter(|_| author.random.below(8) > 0).unwrap_or(any);
         // An author who sweeps asks much more often, since most publishes must wait.
         let back =
-            model.version().filter(|_| author.random.below(if author.next.sweeps { 100 } else { 5 }) < 2);
+            model.version().filter(|_| author.random.below(if author.next.sweeps { 16 } else { 5 }) < 2);
         let mut edition = author.next;
         if edition.sweeps && edition.number > 0 && author.random.below(8) == 0 {
             edition.number -= 1;

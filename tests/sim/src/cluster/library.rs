@@ -37,7 +37,7 @@ pub(super) struct Library {
     transaction_percent: u64,
     /// It gives some events deadlines of its own, from passed ones to those beyond the TTL (N18).
     pub(super) draws_deadlines: bool,
-    /// Half of its requests are transactions of the module, if there is one.
+    /// Most of its requests are transactions of the module, if there is one.
     pub(super) uses_modules: bool,
     /// The tickets of transactions, and those with keys of their own, to be submitted again.
     transactions: (BTreeSet<Ticket>, Vec<NewEvent>),
@@ -106,7 +106,7 @@ impl Library {
         if self.core.welcome().is_none() || self.random.below(ACT_ONE_IN) > 0 {
             return;
         }
-        if let Some(edition) = edition.filter(|_| self.uses_modules && self.random.below(2) == 0) {
+        if let Some(edition) = edition.filter(|_| self.uses_modules && self.random.below(4) > 0) {
             return self.transact_with_module(edition, mix, cluster);
         }
         if self.transaction_percent > 0 && self.random.below(100) < self.transaction_percent {

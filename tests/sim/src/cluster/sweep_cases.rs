@@ -125,7 +125,12 @@ impl ClusterWorld {
                 self.publish(Wanted::BackFrom(self.checkers.model.modules.version().expect("it sweeps")));
                 self.publish(Wanted::Edition(self.edition(1)));
             }
-            Mishap::Mend => self.publish(Wanted::Edition(self.edition(2))),
+            Mishap::Mend => {
+                // A sweeper that has just lost an answer does not count as stuck, so the module may have to wait.
+                while self.checkers.model.modules.edition() != Some(self.edition(2)) {
+                    self.publish(Wanted::Edition(self.edition(2)));
+                }
+            }
         }
     }
 
