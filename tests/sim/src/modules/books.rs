@@ -100,7 +100,10 @@ impl Edition {
     /// Its names are short, because each 128 bytes are one more entity to publish.
     fn books_description(self) -> Value {
         let number = json!({"unsigned": 64});
-        let event = |name: &str, kind: u8, reach: Option<u8>| json!({"name": name, "holds": {"tuple": [{"id": kind}, number]}, "reach": reach});
+        let event = |name: &str, kind: u8, reach: Option<u8>| {
+            let holds = json!({"tuple": [{"id": kind}, number]});
+            json!({"name": name, "holds": holds, "reach": reach})
+        };
         let fields = json!([{"name": "total", "holds": number}]);
         let total = json!({"name": "total", "at": 0});
         let book = json!([{"name": "book", "of_key": true, "at": 0}]);
