@@ -3,7 +3,6 @@
 //! outcomes are the same).
 
 mod disk;
-mod indexes;
 
 pub use disk::{OfflineDisk, Scratch};
 
@@ -17,7 +16,9 @@ use assize_consensus::LogTip;
 use assize_domain::DomainRegistry;
 use assize_domain::modules::ReadCatalog;
 use assize_shards::disk::Damage;
-use assize_shards::{Budget, Exchange, PanicGuard, Published, ReadEntity, ReadRequest, Shard, StateDigest};
+use assize_shards::{
+    Budget, Exchange, PanicGuard, Published, ReadEntity, ReadRequest, Scanned, Shard, StateDigest,
+};
 use assize_wal::{DeviceError, Recovered};
 use assize_wire::checkpoint::SumDigest;
 use assize_wire::manifest::{Manifest, Ordered};
@@ -291,6 +292,17 @@ impl Retrace {
         let answer = self.shards[home].poll_read();
         let states = answer.unwrap_or_else(|| panic!("entity {entity} is lent and no slot runs")).states;
         Ok(states.into_iter().next().and_then(|(_, state)| state))
+    }
+
+    /// One step of a walk over a shard. The entities of domain 0 are the ordered sources.
+    ///
+    /// # Errors
+    /// [`RetraceError`]: they cannot be read.
+    pub fn scan(&mut self, shard: ShardId, domain: DomainId, from: u32) -> Result<Scanned, RetraceError> {
+        let shard = usize::from(shard.0);
+        self.shards[shard].handle_scan(0, domain, from);
+        while self.serve_disk()? {}
+        Ok(self.shards[shard].store.poll_scanned().expect("the disk has answered").1)
     }
 
     /// What all entities come to: as every replica has it that executed the same slots.

@@ -18,6 +18,7 @@
 //! | `history.rs` | the ledger's history on replicas with different memory, and shards that share memory |
 //! | `late.rs` | the same on replicas that start without the index of their old history |
 //! | `resharding.rs` | a restore to another number of shards |
+//! | `undo.rs` | an undo across a switch that sweeps |
 
 mod audit;
 mod bookkeeper;
@@ -36,6 +37,7 @@ mod retries;
 mod sweeps;
 mod timers;
 mod transactions;
+mod undo;
 
 use serde_json::{Value, json};
 

@@ -16,7 +16,7 @@ use serde_json::Value;
 pub(crate) enum Kind {
     /// The status, or more of the response than its figures. It sets the exit code.
     Outcome,
-    /// Only numbers and times in the response.
+    /// Only numbers and times in the response, of which its domain says that they tell how things stand.
     Figures,
     /// A timer's event comes at its first time, and finds nothing due: what was due came of an undone event.
     Timer,
@@ -66,7 +66,8 @@ impl Difference {
             }
             let member = (events.len() > 1).then_some(member);
             let mut difference = Difference::between(in_words(event.first), in_words(event.now), member)?;
-            if domains.notation(event.domain).is_some_and(|notation| notation.tells_effect(event.now)) {
+            let notation = domains.notation(event.domain);
+            if notation.is_none_or(|it| it.tells_effect(event.first) || it.tells_effect(event.now)) {
                 difference.kind = Kind::Outcome;
             }
             Some(difference)

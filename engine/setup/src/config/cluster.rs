@@ -22,6 +22,8 @@ pub struct ClusterSection {
     pub restore_without: Option<PathBuf>,
     /// A file of the events that take their places.
     pub restore_corrected: Option<PathBuf>,
+    /// The name of an undo whose other outcomes the operator has read, and wants (Y31).
+    pub restore_accept: String,
     /// Options of `format`.
     #[serde(flatten)]
     options: BTreeMap<String, serde_json::Value>,
@@ -47,7 +49,7 @@ impl ClusterSection {
                 return Err(refuse(
                     format!("the key {key}"),
                     format!(
-                        "restore, restore_to, restore_instead_of, restore_without, restore_corrected, {}",
+                        "restore, restore_to, restore_instead_of, restore_without, restore_corrected, restore_accept, {}",
                         keys.join(", ")
                     ),
                 ));
@@ -68,7 +70,8 @@ impl ClusterSection {
         let says_how: bool = !self.restore_to.is_empty()
             || !self.restore_instead_of.is_empty()
             || self.restore_without.is_some()
-            || self.restore_corrected.is_some();
+            || self.restore_corrected.is_some()
+            || !self.restore_accept.is_empty();
         if self.restore.is_empty() && says_how || !self.restore.is_empty() && file.config.backup.is_none() {
             let accepted: String =
                 "the archive of a cluster. restore_to and restore_instead_of need it, and it \

@@ -17,6 +17,13 @@ pub enum BackupError {
     InUse(PathBuf),
     /// Somebody restores to the same directory.
     RestoreUnderWay(PathBuf),
+    /// An undo by `[cluster]` gives other outcomes, and nobody has accepted them (Y31).
+    Unaccepted {
+        /// What differs, for people.
+        differences: String,
+        /// The name of this undo.
+        undo: String,
+    },
     /// A signal came.
     Interrupted,
     /// A replica's data directory, or a folder within one, is no place for backups.
@@ -130,7 +137,7 @@ impl BackupError {
             | BackupError::NoSuchReplica { .. }
             | BackupError::SameCluster(_)
             | BackupError::OtherSlot { .. } => Exit::Usage,
-            BackupError::Nothing => Exit::No,
+            BackupError::Nothing | BackupError::Unaccepted { .. } => Exit::No,
             BackupError::Quarantined(_)
             | BackupError::Rejoining
             | BackupError::Damaged { .. }
@@ -222,6 +229,11 @@ impl fmt::Display for BackupError {
                 f,
                 "cluster {given} was not restored to slot {slot} of this cluster: its replicas must all begin at the same one. \
                  Give --cluster and --to as restoring the first replica printed them, and undo the same events"
+            ),
+            BackupError::Unaccepted { differences, undo } => write!(
+                f,
+                "{differences}. The log names each of them. To begin with those outcomes, add restore_accept = \"{undo}\" \
+                 to [cluster]. Otherwise change the files of the undo, and restart this replica"
             ),
             BackupError::Differs { slot, expected, found } => write!(
                 f,

@@ -24,7 +24,8 @@ use assize_wire::{Ballot, EngineVersion, Hash, LogId, ReplicaId, ShardId, Slot, 
 use super::BackupError;
 use super::progress::Doing;
 use super::source::Source;
-use super::undo::Undo;
+use super::sweeps::{Offline, Released};
+use super::undo::{NextSlot, Undo};
 use crate::exit::Ended;
 use crate::stopped::Replica;
 
@@ -40,10 +41,11 @@ pub(super) struct Identity<'a> {
 }
 
 /// Writes it into `into`, with everything that the source has and all that an undo keeps. Returns the digest of the
-/// states there, before any capacity was raised. `progress` is told how far it is.
+/// states at the end of that history. `progress` is told how far it is.
 pub(super) fn write(
     source: &Source,
     undo: Option<&mut Undo>,
+    released: &mut Released,
     states: &mut Retrace,
     who: Identity<'_>,
     into: &Path,
@@ -67,7 +69,8 @@ pub(super) fn write(
         .min(PEER_PART_BYTES_MAX)
         .saturating_sub(CHUNK_BYTES + 2 * assize_wal::BLOCK_BYTES);
     let mut chunks: BTreeMap<ShardId, Chunk> = BTreeMap::new();
-    source.retrace(states, |_, published, _| {
+    source.retrace(states, |stripe, published, _| {
+        released.note(stripe, published);
         if stored.get(&published.shard).is_none_or(|stored| *stored < published.slot) {
             let chunk = chunks.entry(published.shard).or_insert_with(|| Chunk::of(published.shard));
             chunk.add(published, stripe_bytes_max);
@@ -91,24 +94,33 @@ pub(super) fn write(
         mark(LogTip { slot: to, ..tip }, &mut founding)?;
     }
     mark(tip, &mut founding)?;
-    if let Some(undo) = undo {
-        let slots_again: u64 = undo.walked.end.slot.0 - to.0;
-        undo.evaluate(states, &backup.agreed, &mut |published| {
-            let chunk = chunks.entry(published.shard).or_insert_with(|| Chunk::of(published.shard));
-            chunk.add(published, stripe_bytes_max);
-            if chunk.payload.len() >= CHUNK_BYTES {
-                chunk.write(&mut founding)?;
-            }
-            let done: u64 = published.slot.0 - tip.slot.0;
-            progress(Doing::Evaluated, done, done.max(slots_again))
-        })?;
-        for chunk in chunks.values_mut() {
+    let digest_of =
+        |states: &Retrace| states.digest().unwrap_or_else(|| panic!("a replica without shards")).1;
+    let mut digest: Hash = digest_of(states);
+    let slots_again: u64 = undo.as_ref().map_or(0, |undo| undo.walked.end.slot.0 - to.0);
+    let mut publish = |published: &Published| {
+        let chunk = chunks.entry(published.shard).or_insert_with(|| Chunk::of(published.shard));
+        chunk.add(published, stripe_bytes_max);
+        if chunk.payload.len() >= CHUNK_BYTES {
             chunk.write(&mut founding)?;
         }
+        let done: u64 = published.slot.0 - tip.slot.0;
+        progress(Doing::Evaluated, done, done.max(slots_again))
+    };
+    let mut offline = Offline { states, agreed: &backup.agreed, publish: &mut publish };
+    released.carry_over(source, &mut offline)?;
+    if let Some(undo) = undo {
+        undo.evaluate(&mut offline)?;
+        digest = digest_of(offline.states);
+    } else if offline.states.slot() > tip.slot {
+        // The last mark needs a slot of its own.
+        offline.evaluate(NextSlot::without_events(tip.time, Vec::new()))?;
+    }
+    if states.slot() > tip.slot {
+        chunks.values_mut().try_for_each(|chunk| chunk.write(&mut founding))?;
         mark(states.tip(), &mut founding)?;
     }
     progress(Doing::StatesWritten, 0, states.counts().0)?;
-    let (_, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
     for shard in states.shards_mut() {
         shard.raise_capacities(agreed.warden_capacity as u32, agreed.entity_capacity as u32);
     }

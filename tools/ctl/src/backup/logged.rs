@@ -9,7 +9,7 @@ use assize_shards::Published;
 use assize_tools::events::Origin;
 use assize_wire::outcome::Outcome;
 use assize_wire::routing::Routing;
-use assize_wire::source::{carried, words};
+use assize_wire::source::{SourceId, carried, words};
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::{Summary, events_in};
@@ -77,6 +77,12 @@ impl Logged {
     /// Whether it stores or removes a part of a module.
     pub(super) fn is_of_catalog(&self, domains: &DomainRegistry) -> bool {
         self.members().any(|event| domains.is_catalog(event.domain()))
+    }
+
+    /// Whether a sweep has sent it.
+    pub(super) fn is_of_sweep(&self) -> bool {
+        let head: Event<'_> = self.head();
+        head.number().is_some() && SourceId::in_key(head.key()).0.is_of_sweep()
     }
 
     /// Whether it is the engine's own, so that nobody may send it again or undo it.

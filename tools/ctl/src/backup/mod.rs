@@ -24,6 +24,8 @@
 //! | `work_folder.rs` | where those two keep a base |
 //! | `logged.rs` | an event of the log, with what came of it |
 //! | `undo/` | a restore without some events |
+//! | `sweeps/` | sweeps that a restore runs |
+//! | `indexes.rs` | whether each index has each entity |
 //! | `dry_run/` | `assize publish --try` |
 //! | `heir.rs` | the new cluster's id, and the slots that it skips |
 //! | `target.rs` | the directory that it works in |
@@ -45,6 +47,7 @@ mod events;
 mod fetch;
 mod founded;
 mod heir;
+mod indexes;
 mod list;
 mod logged;
 mod made;
@@ -56,6 +59,7 @@ mod restore;
 mod segment;
 mod signals;
 mod source;
+mod sweeps;
 mod take;
 mod target;
 mod undo;
@@ -74,6 +78,7 @@ use assize_tools::aside;
 pub(crate) use catalog::Catalog;
 pub(crate) use error::BackupError;
 pub(crate) use events::events;
+pub(crate) use indexes::check_indexes;
 pub(crate) use list::list;
 pub use point::Point;
 pub(crate) use point::{OutOfReach, slot};

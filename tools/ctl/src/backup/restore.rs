@@ -22,9 +22,10 @@ use super::heir::Origin;
 use super::point::Point;
 use super::progress::{Doing, Progress};
 use super::source::Source;
+use super::sweeps::Released;
 use super::target::{self, Target};
 use super::undo::Undo;
-use super::{BackupError, Catalog};
+use super::{BackupError, Catalog, check_indexes};
 use crate::archive::Archive;
 use crate::archive::bases::Parent;
 use crate::archive::founding::note_restored;
@@ -110,34 +111,34 @@ pub(super) fn restore_from(
     };
     let target: Target = target.map_or_else(|| Target::begin(&command.data), Ok)?;
     let mut progress = Progress::default();
+    let mut released = Released::new(Arc::clone(&domains));
+    let mut tell = |what, done, all| progress.tell(printer, what, done, all);
     let digest =
-        founded::write(&source, undo.as_mut(), &mut states, who, &target.work, &mut |what, done, all| {
-            progress.tell(printer, what, done, all)
-        })?;
+        founded::write(&source, undo.as_mut(), &mut released, &mut states, who, &target.work, &mut tell)?;
+    if let Some((undo, accepted)) = undo.as_mut().zip(command.accepted.as_deref()) {
+        undo.check_accepted(accepted, printer)?;
+    }
     // Another number of shards has another digest, and the same sum.
     let is_dealt: bool = agreed.shard_count != backup.agreed.shard_count;
-    let digest_of = |states: &Retrace| {
-        states.digest().map(|(slot, digest)| (slot, if is_dealt { states.portable_digest() } else { digest }))
-    };
-    let written = digest_of(&states);
+    let written = digest_of(&states, is_dealt);
     let goes_on_after: Slot = states.slot();
-    let differs = |expected: String, found: String| BackupError::Differs { slot: to.0, expected, found };
     if undo.is_none() && to.0 == catalog.slot && digest.to_string() != catalog.digest {
-        return Err(differs(catalog.digest.clone(), digest.to_string()).into());
+        return Err(
+            BackupError::Differs { slot: to.0, expected: catalog.digest, found: digest.to_string() }.into()
+        );
     }
     let (entities, live_keys) = states.counts();
     let parent = Parent { cluster: old.to_string(), slot: to.0, time_ns: end.time.0 };
     // Both at once would need the memory of two replicas.
     drop((states, source));
-    // What counts is what a start finds.
     progress.tell(printer, Doing::ReadBack, 0, entities)?;
-    let restored = Replica::open(&target.work)?;
-    let found = digest_of(&restored.restore_within(command.memory, &restored.recover()?, domains)?);
-    if found != written {
-        let found = found.map_or_else(String::new, |(_, digest)| digest.to_string());
-        return Err(differs(digest.to_string(), found).into());
-    }
-    drop(restored);
+    let mut findings: Vec<String> = read_back(&target, command, domains, |states| {
+        let found = digest_of(states, is_dealt);
+        let differs =
+            BackupError::Differs { slot: to.0, expected: digest.to_string(), found: found.1.to_string() };
+        if found == written { Ok(()) } else { Err(differs) }
+    })?;
+    findings.append(&mut released.findings);
     if archive.is_some() {
         note_restored(&command.data, cluster, &parent)
             .map_err(|error| Ended::Io(format!("writing {}", command.data.display()), error))?;
@@ -151,7 +152,7 @@ pub(super) fn restore_from(
         "data": command.data, "cluster": cluster.to_string(), "replica": command.replica, "replicas": replicas,
         "slot": to.0, "digest": digest.to_string(), "entities": entities, "live_keys": live_keys,
         "chosen_slot": chosen, "next_slot": goes_on_after.0 + 1, "owner": owner,
-        "shards": agreed.shard_count, "time": time.to_string(), "lacks": lacks,
+        "shards": agreed.shard_count, "time": time.to_string(), "lacks": lacks, "findings": findings,
     });
     let mut lines = vec![format!(
         "{}: replica {} of {replicas} of the new cluster {cluster}, after slot {to} of cluster {old}\n{entities} entities, \
@@ -164,6 +165,44 @@ pub(super) fn restore_from(
     lines.extend(undecided);
     lines.extend(next_steps(command, &agreed, &owner, to, had_lists, archive));
     with_undo(Restored { document, text: lines.join("\n"), exit: Exit::Success }, undo, printer)
+        .map(Restored::with_findings)
+}
+
+fn digest_of(states: &Retrace, is_dealt: bool) -> (Slot, Hash) {
+    let (slot, digest) = states.digest().unwrap_or_else(|| panic!("a replica without shards"));
+    (slot, if is_dealt { states.portable_digest() } else { digest })
+}
+
+/// What counts is what a start finds. Returns what its indexes lack (Y30).
+fn read_back(
+    target: &Target,
+    command: &RestoreCommand,
+    domains: Arc<DomainRegistry>,
+    compare: impl FnOnce(&Retrace) -> Result<(), BackupError>,
+) -> Result<Vec<String>, Ended> {
+    let restored = Replica::open(&target.work)?;
+    let mut states = restored.restore_within(command.memory, &restored.recover()?, domains)?;
+    compare(&states)?;
+    check_indexes(&mut states, &restored.agreed)
+}
+
+impl Restored {
+    /// What is wrong with its indexes and sweeps, a sentence each.
+    pub(super) fn findings(&self) -> Vec<&str> {
+        self.document["findings"].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
+    }
+
+    fn with_findings(self) -> Restored {
+        let findings: String = self.findings().join("\n");
+        if findings.is_empty() {
+            return self;
+        }
+        Restored {
+            text: format!("{}\nthe replica is restored, but:\n{findings}", self.text),
+            exit: Exit::No,
+            ..self
+        }
+    }
 }
 
 /// Where the restored history ends.

@@ -69,6 +69,11 @@ impl Notation for InventoryDomain {
         (reservation.settlement == Settlement::Open).then_some(reservation.item)
     }
 
+    /// Its figures are stocks. Each amount that an event moves stands in that event, or in its hold.
+    fn tells_effect(&self, _: &[u8]) -> bool {
+        false
+    }
+
     fn kind_of(&self, entity: EntityId) -> Option<&'static str> {
         Some(if is_item(entity) { "item" } else { "reservation" })
     }

@@ -109,6 +109,11 @@ impl Notation for TelemetryDomain {
         if fits { shown::answer(&answer) } else { None }
     }
 
+    /// Its figures are counts and times of a sensor.
+    fn tells_effect(&self, _: &[u8]) -> bool {
+        false
+    }
+
     fn kind_of(&self, entity: EntityId) -> Option<&'static str> {
         Some(if is_sensor(entity) { "sensor" } else { "command" })
     }

@@ -70,7 +70,7 @@ fn real_name(name: &Value, notation: &dyn Notation, runs: [Run<'_>; 2]) -> Optio
     Some(format!("{}:{}", notation.kind_of(entity)?, state["id"].as_str()?))
 }
 
-fn answer(event: Event<'_>, run: Run<'_>, rules: &NewRules) -> String {
+pub(super) fn answer(event: Event<'_>, run: Run<'_>, rules: &NewRules) -> String {
     let (status, reason) = run.ended;
     let domain = event.domain();
     let reason = rules.domains.reason_name(domain, reason).filter(|_| status == Status::Rejected);

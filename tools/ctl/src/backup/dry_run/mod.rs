@@ -11,9 +11,11 @@
 //! | `past.rs` | the states as one event of a slot has found them |
 //! | `new_rules.rs` | runs an event on those |
 //! | `slot.rs` | walks through a slot, and compares |
+//! | `last_states.rs` | tries new indexes and sweeps on the entities at the end |
 //! | `example.rs`, `report.rs` | what the author reads |
 
 mod example;
+mod last_states;
 mod new_rules;
 mod past;
 mod report;
@@ -79,7 +81,8 @@ pub fn dry_run(
                 return Ok(());
             }
             dry_run.try_slot(slot, states, &source.backup.agreed)
-        })
+        })?;
+        dry_run.try_last_states(&mut states, &source.backup.agreed)
     })?;
     if dry_run.lacks_domain() {
         return Err(Ended::Usage(format!(
@@ -89,7 +92,7 @@ pub fn dry_run(
         )));
     }
     let report = Report { lacks, ..dry_run.report };
-    if report.kinds.is_empty() && report.lacks.is_empty() {
+    if report.kinds.is_empty() && report.lacks.is_empty() && report.of_last_states.is_empty() {
         return Err(Ended::Usage(format!(
             "{} has no event of {}{}, so nothing was tried. A backup has only the events since its checkpoint, and \
              `assizectl backup list` shows their slots",

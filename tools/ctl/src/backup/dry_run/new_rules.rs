@@ -71,7 +71,7 @@ impl NewRules {
         Ok(NewRules { old, old_domains: Arc::clone(old_domains), new, domains })
     }
 
-    fn domain(&self) -> &dyn Domain {
+    pub(super) fn domain(&self) -> &dyn Domain {
         self.domains.get(self.new).expect("it was adopted")
     }
 

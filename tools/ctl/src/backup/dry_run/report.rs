@@ -23,6 +23,8 @@ pub struct Report {
     pub(super) new_indexes: BTreeSet<String>,
     /// Why some slots of the period could not be read.
     pub(super) lacks: Vec<String>,
+    /// What new indexes and sweeps would change, or where they would fail.
+    pub(super) of_last_states: Vec<String>,
 }
 
 /// Slots that follow each other.
@@ -58,7 +60,7 @@ impl Report {
     /// Whether every event was tried, and came out as before (Z22).
     #[must_use]
     pub fn is_same(&self) -> bool {
-        self.lacks.is_empty() && self.sum(Finding::Same) == self.events()
+        self.lacks.is_empty() && self.of_last_states.is_empty() && self.sum(Finding::Same) == self.events()
     }
 
     /// The next slot belongs to the period.
@@ -139,6 +141,9 @@ impl fmt::Display for Report {
         }
         for lack in &self.lacks {
             writeln!(f, "Some slots could not be replayed: {}.", harmless(lack))?;
+        }
+        for finding in &self.of_last_states {
+            writeln!(f, "{}", harmless(finding))?;
         }
         let not_tried = self.sum(Finding::NotTried);
         let tried = self.events() - not_tried;

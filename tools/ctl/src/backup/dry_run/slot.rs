@@ -16,11 +16,11 @@ use assize_wire::stripe::Stripe;
 use assize_wire::transaction::Summary;
 use assize_wire::{EventKey, Position, ShardId, StreamTime};
 
-use super::example;
 use super::new_rules::{NewRules, Scratch, Tried};
 use super::past::Past;
 use super::report::{Finding, Report};
 use super::runs::{Recorded, Recorder, Run};
+use super::{example, last_states};
 use crate::exit::Ended;
 
 pub(super) struct DryRun<'m> {
@@ -114,6 +114,15 @@ impl<'m> DryRun<'m> {
         recorded.runs.clear();
         recorded.domain = None;
         failure.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// These states replace those that were the last ones so far.
+    pub(super) fn try_last_states(&mut self, states: &mut Retrace, agreed: &Agreed) -> Result<(), Ended> {
+        self.follow_version(states)?;
+        if let Some(rules) = &self.rules {
+            self.report.of_last_states = last_states::try_on(states, agreed, rules)?;
+        }
+        Ok(())
     }
 
     /// Fits the new rules to the version that evaluates the next slot.

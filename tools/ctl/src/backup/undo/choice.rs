@@ -189,6 +189,9 @@ impl Choice {
                 self.refuse(line, &format!("the log has another event at {position}. {OF_THIS_CLUSTER}"))
             );
         }
+        if logged.is_of_sweep() {
+            return Err(self.refuse(line, OF_SWEEP));
+        }
         if undone.event.is_some_and(|event| event != digest_of(logged.members())) {
             return Err(self.refuse(line, CHANGED));
         }
@@ -343,4 +346,6 @@ const NO_PLACE: &str = "it has no \"origin\" with a \"position\", and neither ha
     it replaces with --without";
 const CHANGED: &str = "its event is not the one that the log has at its position. --without takes lines as `backup \
     events` wrote them, and --corrected takes corrected ones";
+const OF_SWEEP: &str = "a sweep has sent its event, and an undo runs each sweep anew. Leave the line out, or end \
+    before that publish with --to";
 const OF_THIS_CLUSTER: &str = "Take the lines from `backup events` of the cluster that you restore";

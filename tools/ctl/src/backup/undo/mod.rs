@@ -7,13 +7,15 @@
 //! |---|---|
 //! | `choice.rs` | what the operator's files ask for |
 //! | `slot.rs` | the slots that are made of the remaining events |
+//! | `sweeps.rs` | where the sweeps run anew |
 //! | `changes.rs` | the events that come out differently |
 
 mod changes;
 mod choice;
 mod slot;
+mod sweeps;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Seek};
 use std::sync::Arc;
@@ -21,22 +23,24 @@ use std::sync::Arc;
 use assize_domain::{DomainRegistry, Event};
 use assize_node::agreed::Agreed;
 use assize_node::retrace::Retrace;
-use assize_shards::Published;
 use assize_wire::event::encode_numbered;
 use assize_wire::manifest::Manifest;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::source::{COMMAND_VERSION, Command};
 use assize_wire::version::ENGINE;
-use assize_wire::{EventKey, Hash, List, Slot, StreamTime};
+use assize_wire::{EventKey, Hash, List, Position, ShardId, Slot, StreamTime};
 use serde_json::{Value, json};
 
 use self::changes::Changes;
 use self::choice::{Choice, Files};
-use self::slot::NextSlot;
+pub(super) use self::slot::NextSlot;
+use self::sweeps::Sweeps;
+use super::BackupError;
 use super::events::{Walked, Workplace, walk};
 use super::logged::Logged;
 use super::point::Point;
 use super::source::Source;
+use super::sweeps::Offline;
 use super::target::Target;
 use crate::cli::{BackupEvents, BackupList, RestoreCommand};
 use crate::exit::{Ended, Exit};
@@ -50,6 +54,7 @@ pub(super) struct Undo {
     spool: File,
     spooled: u64,
     changes: Changes,
+    sweeps: Sweeps,
 }
 
 impl Undo {
@@ -67,6 +72,7 @@ impl Undo {
         let mut spool = BufWriter::new(tempfile::tempfile_in(&target.work).map_err(spool_failed)?);
         let report: File = tempfile::tempfile_in(&target.work).map_err(spool_failed)?;
         let mut spooled: u64 = 0;
+        let mut sweeps = Sweeps::default();
         let later = BackupEvents {
             of: BackupList { backups: command.backup.clone(), key: command.key.clone() },
             after: Point::Slot(choice.begins_after().0),
@@ -78,6 +84,13 @@ impl Undo {
         let workplace = Workplace { folder: Some(&target.work), memory: Some(command.memory) };
         let walked: Walked = walk(&later, workplace, domains, &mut |logged, _, domains| {
             choice.find(&logged, domains)?;
+            if logged.is_of_sweep() {
+                sweeps.note(&logged);
+                return Ok(());
+            }
+            if logged.is_of_catalog(domains) {
+                sweeps.note_versions(domains);
+            }
             // A step of a publish that has failed has left nothing, and nobody waits for its outcome.
             if logged.is_of_catalog(domains) && logged.outcomes().all(|first| first.status != Status::Applied)
             {
@@ -88,6 +101,7 @@ impl Undo {
         })
         .map_err(|error| choice.blame(error))?;
         choice.check_all_found(walked.end.slot)?;
+        sweeps.note_versions(&walked.domains);
         let mut spool: File = spool.into_inner().map_err(|error| spool_failed(error.into_error()))?;
         if choice.is_partial {
             choice = Choice::read(&files, &walked.domains)?;
@@ -98,7 +112,7 @@ impl Undo {
             }
         }
         let changes = Changes::new(report, Arc::clone(&walked.domains), printer.is_json());
-        Ok(Some(Undo { choice, walked, spool, spooled, changes }))
+        Ok(Some(Undo { choice, walked, spool, spooled, changes, sweeps }))
     }
 
     /// The last slot that stays as it was.
@@ -121,49 +135,41 @@ impl Undo {
         Ok(())
     }
 
-    /// Evaluates what remains of the log. `publish` gets each stripe.
-    pub(super) fn evaluate(
-        &mut self,
-        states: &mut Retrace,
-        agreed: &Agreed,
-        publish: &mut dyn FnMut(&Published) -> Result<(), Ended>,
-    ) -> Result<(), Ended> {
-        let Undo { choice, walked, spool, spooled, changes } = self;
+    /// Evaluates what remains of the log.
+    pub(super) fn evaluate(&mut self, offline: &mut Offline<'_>) -> Result<(), Ended> {
+        let Undo { choice, walked, spool, spooled, changes, sweeps } = self;
         spool.rewind().map_err(spool_failed)?;
         let mut spool = BufReader::new(spool);
-        let mut controlling: VecDeque<&Manifest> = walked.controlling.iter().collect();
         let mut forgotten: BTreeSet<EventKey> = BTreeSet::new();
-        let mut run = |slot: NextSlot| {
-            changes.overdue = slot.time().and_then(|time| overdue_timer(states, time));
-            for (published, events) in slot.evaluate(states, agreed.routing())? {
-                changes.compare(&events, &published, agreed.routing())?;
-                publish(&published)?;
-            }
-            Ok::<(), Ended>(())
-        };
-        let mut next = NextSlot::default();
+        let agreed: &Agreed = offline.agreed;
+        sweeps.begin(offline)?;
+        let mut again =
+            Again { offline, changes, sweeps, controlling: &walked.controlling, next: NextSlot::default() };
         for _ in 0..*spooled {
             let logged: Logged = Logged::read(&mut spool).map_err(spool_failed)?;
-            // A switch of logic and a list count from the slot after their own.
-            while let Some(manifest) =
-                controlling.pop_front_if(|manifest| manifest.slot < logged.position.slot)
-            {
-                run(std::mem::take(&mut next))?;
-                run(NextSlot::without_events(manifest.time, manifest.controls.clone()))?;
-            }
+            again.go_to(logged.position)?;
             for event in remains_of(logged, choice, &mut forgotten, agreed)? {
-                if !next.takes(&event) {
-                    run(std::mem::take(&mut next))?;
+                if !again.next.takes(&event) {
+                    again.run_next()?;
                 }
-                next.add(event);
+                again.next.add(event);
             }
         }
-        run(next)?;
-        for manifest in controlling {
-            run(NextSlot::without_events(manifest.time, manifest.controls.clone()))?;
-        }
+        again.go_to(Position { slot: walked.end.slot.next(), shard: ShardId(0), index: 0 })?;
+        again.run_next()?;
         // Stream time never goes back.
-        run(NextSlot::without_events(walked.end.time, Vec::new()))
+        again.offline.evaluate(NextSlot::without_events(walked.end.time, Vec::new())).map(drop)
+    }
+
+    /// Refuses other outcomes, unless `accepted` is the name of this undo (Y31).
+    pub(super) fn check_accepted(&mut self, accepted: &str, printer: &mut Printer<'_>) -> Result<(), Ended> {
+        let undo: String = self.digest().to_string();
+        if !self.changes.tally.has_other_outcomes() || accepted == undo {
+            return Ok(());
+        }
+        self.print_changes(printer)?;
+        let differences: String = self.changes.tally.sentences().pop().unwrap_or_default();
+        Err(BackupError::Unaccepted { differences, undo }.into())
     }
 
     /// Names each event that has come out differently.
@@ -194,6 +200,51 @@ impl Undo {
 
     pub(super) fn exit(&self) -> Exit {
         if self.changes.tally.has_other_outcomes() { Exit::No } else { Exit::Success }
+    }
+}
+
+/// The slots that an undo makes.
+struct Again<'a, 'b> {
+    offline: &'a mut Offline<'b>,
+    changes: &'a mut Changes,
+    sweeps: &'a mut Sweeps,
+    /// The old slots that switch logic or order a list, and are still to come.
+    controlling: &'a [Manifest],
+    next: NextSlot,
+}
+
+impl Again<'_, '_> {
+    /// Does what the sweeps and the controls of the log have done before this position.
+    fn go_to(&mut self, position: Position) -> Result<(), Ended> {
+        loop {
+            let mark: Option<Position> = self.sweeps.next_mark().filter(|mark| *mark < position);
+            // A switch of logic and a list count from the slot after their own.
+            let is_due = |manifest: &Manifest| manifest.slot < mark.unwrap_or(position).slot;
+            match self.controlling {
+                [manifest, later @ ..] if is_due(manifest) => {
+                    self.controlling = later;
+                    self.run_next()?;
+                    self.sweeps.before_switch(self.offline, manifest)?;
+                    self.offline
+                        .evaluate(NextSlot::without_events(manifest.time, manifest.controls.clone()))?;
+                    self.sweeps.after_switch(self.offline, manifest, later)?;
+                }
+                _ if mark.is_some() => {
+                    self.run_next()?;
+                    self.sweeps.pass_mark(self.offline)?;
+                }
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    fn run_next(&mut self) -> Result<(), Ended> {
+        let slot: NextSlot = std::mem::take(&mut self.next);
+        self.changes.overdue = slot.time().and_then(|time| overdue_timer(self.offline.states, time));
+        for (published, events) in self.offline.evaluate(slot)? {
+            self.changes.compare(&events, &published, self.offline.agreed.routing())?;
+        }
+        Ok(())
     }
 }
 

@@ -18,7 +18,7 @@ use crate::backup::logged::Logged;
 use crate::exit::Ended;
 
 #[derive(Default)]
-pub(super) struct NextSlot {
+pub(in crate::backup) struct NextSlot {
     /// None while there is nothing to evaluate.
     time: Option<StreamTime>,
     /// The events of each stripe, by shard ascending.
@@ -27,7 +27,7 @@ pub(super) struct NextSlot {
 }
 
 impl NextSlot {
-    pub(super) fn without_events(time: StreamTime, controls: Vec<Control>) -> NextSlot {
+    pub(in crate::backup) fn without_events(time: StreamTime, controls: Vec<Control>) -> NextSlot {
         NextSlot { time: Some(time), stripes: Vec::new(), controls }
     }
 
@@ -45,7 +45,7 @@ impl NextSlot {
         })
     }
 
-    pub(super) fn add(&mut self, event: Logged) {
+    pub(in crate::backup) fn add(&mut self, event: Logged) {
         self.time = Some(event.time);
         match self.stripes.last_mut() {
             Some(stripe) if stripe[0].position.shard == event.position.shard => stripe.push(event),
@@ -54,7 +54,7 @@ impl NextSlot {
     }
 
     /// What has come of each stripe, and its events.
-    pub(super) fn evaluate(
+    pub(in crate::backup) fn evaluate(
         self,
         states: &mut Retrace,
         routing: Routing,
