@@ -158,7 +158,7 @@ fn a12_a_tally_shows_each_missing_entity_and_each_missing_page() {
     let tally = |states: &BTreeMap<_, Vec<u8>>| -> Option<i64> {
         states
             .iter()
-            .map(|(entity, state)| reach.tally(*entity, state, &mut |page| states.get(&page).cloned()))
+            .map(|(entity, state)| reach.tally(*entity, state, &mut |page| states.get(&page).cloned()).ok())
             .sum()
     };
     assert!(tally(&states) == Some(0) && states.len() > 102);

@@ -258,7 +258,7 @@ fn a29_both_checks_show_each_missing_entity_and_each_missing_page() {
     let pass = |states: &BTreeMap<_, Vec<u8>>| {
         let mut page = |page| states.get(&page).cloned();
         let tally: Option<i64> =
-            states.iter().map(|(entity, state)| reach.tally(*entity, state, &mut page)).sum();
+            states.iter().map(|(entity, state)| reach.tally(*entity, state, &mut page).ok()).sum();
         [
             tally == Some(0),
             reach.check(&states.iter().map(|(entity, state)| (*entity, &state[..])).collect()).is_ok(),

@@ -133,7 +133,7 @@ impl Released {
         // The batch was made of the states before it, so the same walk over those finds its entities.
         let mut before = self.states_before(source, first_slot)?;
         let mut walked = from;
-        while !sent.is_empty() && walked >> 32 < offline.agreed.shard_count.into() {
+        while !sent.is_empty() && walked >> 32 < u64::from(offline.agreed.shard_count) {
             let shard = walked >> 32;
             let step = before.scan(ShardId(shard as u16), logic.domain, walked as u32)?;
             for ((id, state), hash) in step.entities.into_iter().zip(step.places) {

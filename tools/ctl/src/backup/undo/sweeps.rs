@@ -58,11 +58,13 @@ impl Sweeps {
         if head.domain() != ENGINE {
             self.unmarked.insert(bookmark_of(source), point);
             return;
-        } else if swept_place(&head).is_some() {
+        }
+        if swept_place(&head).is_some() {
             // One mark is enough for events that follow each other.
-            let before = head_before(logged.position)
-                .filter(|before| self.marks.get(before).is_some_and(|mark| mark.event().key() == head.key()));
-            before.and_then(|before| self.marks.remove(&before));
+            let before = Position { index: logged.position.index.wrapping_sub(1), ..logged.position };
+            if self.marks.get(&before).is_some_and(|mark| mark.event().key() == head.key()) {
+                self.marks.remove(&before);
+            }
         } else if matches!(Command::parse(head.payload()), Some(Command::Skip { .. })) {
             // Clients have seen the batch from its events on.
             point = self.unmarked.remove(&source).unwrap_or(point);
@@ -208,8 +210,4 @@ impl Running {
 
 fn description_of(domain: &dyn Domain) -> Option<Description> {
     Description::from_json(domain.description()?.as_bytes()).ok()
-}
-
-fn head_before(position: Position) -> Option<Position> {
-    Some(Position { index: position.index.checked_sub(1)?, ..position })
 }
