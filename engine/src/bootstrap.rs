@@ -96,6 +96,7 @@ pub(crate) fn run(
 
     let mut bootstrap = Bootstrap::new(own, founders, callers.is_some().then_some(0));
     let mut round = Round::default();
+    let mut unaccepted: Option<String> = None;
     let mut dialled = ReplicaSet::default();
     let listen = |longer| callers.as_ref().map_or_else(ReplicaSet::default, |callers| callers.take(longer));
     loop {
@@ -117,7 +118,7 @@ pub(crate) fn run(
                 return Err(file.source.refuse("federation.replicas", found, accepted).into());
             }
             Decision::Wait(why) => Some(round.explain(why)),
-            decision => carry_out(file, domains, decision, &round)?,
+            decision => carry_out(file, domains, decision, &round, &mut unaccepted)?,
         };
         if !why.is_some_and(|why| wait(&format!("this replica's disk is empty, and {why}"))) {
             return Ok(());
@@ -125,18 +126,23 @@ pub(crate) fn run(
     }
 }
 
-/// Formats the directory, or says why it must wait all the same.
+/// Formats the directory, or says why it must wait all the same. An `unaccepted` undo is not evaluated a second time.
 fn carry_out(
     file: &ConfigFile,
     domains: &Arc<DomainRegistry>,
     decision: Decision,
     round: &Round,
+    unaccepted: &mut Option<String>,
 ) -> Result<Option<String>, BootError> {
     let section: &ClusterSection = file.config.cluster.as_ref().expect("only such a replica bootstraps");
-    let restore = |like| {
-        founding::restore(file, like, Arc::clone(domains))
-            .err()
-            .map(|why| format!("its restore has failed: {why}"))
+    let mut restore = |like: Option<_>| {
+        if like.is_none() && unaccepted.is_some() {
+            return unaccepted.clone();
+        }
+        let error = founding::restore(file, like, Arc::clone(domains)).err()?;
+        let why = format!("its restore has failed: {error}");
+        *unaccepted = founding::is_unaccepted(&error).then(|| why.clone());
+        Some(why)
     };
     let (Decision::Cofound(from) | Decision::Rejoin(from)) = decision else {
         if let Err(why) = founding::check_archive(&file.config) {

@@ -49,6 +49,10 @@ impl Logic for Tickets {
     type Response = Ticket;
     type Reason = Refusal;
 
+    fn tells_effect(_: &Ticket) -> bool {
+        false
+    }
+
     fn apply(self, tx: &mut Tx) -> Result<Ticket, Refusal> {
         match self {
             Tickets::Put { team: 0, .. } => reject(Refusal::NoTeam),

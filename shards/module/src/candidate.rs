@@ -103,6 +103,7 @@ impl Candidate {
         new.reaches |= old.reaches;
         for kind in &mut new.kinds {
             let Some(before) = old.kind(kind.number) else { continue };
+            kind.sweeping = kind.sweeps.iter().copied().find(|number| !before.sweeps.contains(number));
             for index in &mut kind.indexes {
                 index.filling = before.indexes.iter().all(|known| known.name != index.name || known.filling);
             }

@@ -67,6 +67,10 @@
   (func (export "apply") (param i32 i64) (result i64)
     (call_indirect (param i64) (result i64) (i64.load (i32.const 1041)) (i32.load8_u (i32.const 1024))))
 
+  ;; Each total only tells how things stand.
+  (func (export "effect") (param i32 i64) (result i64)
+    (i64.const 2))
+
   ;; Writes the event `drop` for the entity in the input at 72, behind a time of 0.
   (func $write_drop
     (i32.store8 (i32.const 72) (i32.const 1))

@@ -3,9 +3,11 @@
 mod cluster;
 mod dry_run;
 mod http;
+mod items;
 mod limits;
 mod sweeps;
 mod tools;
+mod undo;
 
 use std::io::Write;
 use std::net::TcpStream;

@@ -110,14 +110,17 @@ fn expect_items(engine: &Engine, expected: &[u64]) {
 
 fn undo_the_import(history: &History) {
     let to = history.end();
-    let without = format!("--to {to} --without {}", history.file(&history.lines("drop")));
-    let (site, said) = history.restore(2, &without, 0);
+    let without = || format!("--to {to} --without {}", history.file(&history.lines("drop")));
+    let (site, said) = history.restore(2, &without(), 0);
     assert!(!said.contains("DIFFERS") && !said.contains("other figures"), "{said}");
     expect_items(&site.start(), &[&[105; 19][..], &[106]].concat());
 
+    let of_sweep = format!("--without {}", history.file(&history.lines("add")[..1]));
+    expect(&history.restore(2, &of_sweep, 2).1, &["a sweep has sent its event"]);
+
     // Another replica evaluates the same with other memory (Y23).
     let word_after = |words: &str| said.split_once(words).unwrap().1.split([' ', ',', ';']).next().unwrap();
-    let like = format!("{without} --memory 1MiB --cluster {}", word_after("new cluster "));
+    let like = format!("{} --memory 1MiB --cluster {}", without(), word_after("new cluster "));
     expect(&history.restore(2, &like, 0).1, &[word_after("digest "), word_after("goes on with slot ")]);
 
     // The last items but one get other ids, so the log has events of the sweep for items that never exist.
@@ -221,7 +224,8 @@ fn y22_other_figures_differ_unless_the_domain_says_what_they_mean() {
         let without = history.file(&history.lines("add")[..1]);
         let data = beside(&history.site, "undone");
         let line = ["restore", &history.backups, "--replica", "0", "--data", &data, "--without", &without];
-        assert_eq!(ctl_json(&line, code)[0]["differs"]["in"], kind);
+        let told = ctl_json(&line, code);
+        assert_eq!(told.iter().find_map(|line| line["differs"]["in"].as_str()), Some(kind));
     }
 }
 

@@ -646,6 +646,9 @@ pub struct RestoreCommand {
     /// Evaluate the events of this file in the place of undone ones. A line with an origin replaces the event there
     #[arg(long, value_name = "FILE")]
     pub corrected: Option<PathBuf>,
+    /// If nobody reads the exit code: the name of the undo that may give other outcomes.
+    #[arg(skip)]
+    pub accepted: Option<String>,
     /// Memory for keys and entities. More is faster if the events use many different entities
     #[arg(long, value_name = "SIZE", default_value = "256MiB", value_parser = assize_setup::config::bytes)]
     pub memory: u64,
@@ -670,6 +673,7 @@ impl RestoreCommand {
             instead_of: Vec::new(),
             without: None,
             corrected: None,
+            accepted: None,
             memory: 256 << 20,
         }
     }

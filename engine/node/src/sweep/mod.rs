@@ -180,6 +180,12 @@ impl Sweep {
         self.swept
     }
 
+    /// The source in which 0.4.0 has kept the place of this version.
+    #[must_use]
+    pub fn released_place(&self) -> SourceId {
+        SourceId::of(&self.names.released_place)
+    }
+
     /// How far this job has come with an event of the log, if that was applied and has moved its bookmark.
     #[must_use]
     pub fn place_in(&self, event: &Event<'_>) -> Option<Place> {

@@ -25,7 +25,9 @@ impl Place {
     /// Behind all entities of any walk.
     pub const MAX: Place = Place::before(u64::MAX);
 
-    pub(super) const fn before(walked: u64) -> Place {
+    /// Before all entities from this shard and hash on. The shard stands above the hash's 32 bits.
+    #[must_use]
+    pub const fn before(walked: u64) -> Place {
         Place { walked, through: None }
     }
 

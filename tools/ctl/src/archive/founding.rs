@@ -128,6 +128,8 @@ pub fn restore(
         instead_of: cluster.restore_instead_of.iter().filter_map(|id| Some(cluster_id(id)?.0)).collect(),
         without: cluster.restore_without.clone(),
         corrected: cluster.restore_corrected.clone(),
+        // The id of the first founder's cluster covers its undo (Y23).
+        accepted: like.is_none().then(|| cluster.restore_accept.clone()),
         // The replica takes as much afterwards.
         memory: config.memory.entities.or(assize_setup::memory().map(|host| host / 8)).unwrap_or(1 << 30),
     };
@@ -143,6 +145,12 @@ pub fn restore(
         }
         error => error,
     })
+}
+
+/// Whether a restore has ended for other outcomes, so that a repeat with the same files would, too (Y31).
+#[must_use]
+pub fn is_unaccepted(error: &Ended) -> bool {
+    matches!(error, Ended::Backup(backup::BackupError::Unaccepted { .. }))
 }
 
 /// Whether a restore has begun there, and has not ended.

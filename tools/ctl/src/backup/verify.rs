@@ -34,34 +34,46 @@ pub(crate) fn verify(
         // The restore has named those that it has passed over.
         let is_sound = command.newest || Backups::look(&command.of.backups)?.unusable.is_empty();
         let mut value: Value = proof(&restored);
-        value["sound"] = is_sound.into();
+        let has_findings = !restored.findings().is_empty();
+        value["sound"] = (is_sound && !has_findings).into();
         printer.answer(&value, || words(&restored))?;
-        return Ok(if is_sound { Exit::Success } else { Exit::DataDirectory });
+        return Ok(match (is_sound, has_findings) {
+            (false, _) => Exit::DataDirectory,
+            (true, true) => Exit::No,
+            (true, false) => Exit::Success,
+        });
     }
-    archive::each(&archives, printer, |archive, printer| {
+    let mut has_findings = false;
+    let exit = archive::each(&archives, printer, |archive, printer| {
         let survey = Survey::take(archive, if command.newest { Scope::Newest } else { Scope::All })?;
         let restored: Option<Restored> =
             survey.reaches_end.then(|| rehearse(Some(archive), printer)).transpose()?;
         let mut value: Value = restored.as_ref().map_or(json!({}), proof);
         value["archive"] = archive.place().into();
-        value["sound"] = survey.is_sound().into();
+        let is_exact = restored.as_ref().is_none_or(|restored| restored.findings().is_empty());
+        has_findings |= !is_exact;
+        value["sound"] = (survey.is_sound() && is_exact).into();
         value["objects"] = survey.objects.into();
         value["bytes"] = survey.bytes.into();
         value["losses"] = json!(survey.losses);
         printer.answer(&value, || text(archive, &survey, restored.as_ref()))?;
         Ok(survey.is_sound())
-    })
+    })?;
+    Ok(if exit == Exit::Success && has_findings { Exit::No } else { exit })
 }
 
 fn proof(restored: &Restored) -> Value {
-    let members = ["slot", "time", "digest", "entities", "live_keys"];
-    members.into_iter().map(|name| (name, restored.document[name].clone())).collect()
+    let members = ["slot", "time", "digest", "entities", "live_keys", "findings"];
+    let mut value: Value = members.into_iter().map(|name| (name, restored.document[name].clone())).collect();
+    value["sound"] = restored.findings().is_empty().into();
+    value
 }
 
 fn words(restored: &Restored) -> String {
     let member = |name: &str| restored.document[name].to_string().replace('"', "");
+    let findings: String = restored.findings().iter().flat_map(|finding| ["\n", finding]).collect();
     format!(
-        "a restore through slot {}, at {}, has worked: {} entities, {} live keys, digest {}",
+        "a restore through slot {}, at {}, has worked: {} entities, {} live keys, digest {}{findings}",
         member("slot"),
         member("time"),
         member("entities"),

@@ -34,10 +34,9 @@ pub(crate) fn checkpoint(
     if verify {
         // Every record is read; what a part's head says of entities and keys is compared with what they come to.
         let mut states = replica.restore(&recovered, domains)?;
-        if let Some(why) = states.compare_indexes(&replica.agreed)? {
-            return Err(Ended::No(format!(
-                "{why}. Use the program that serves the cluster, and check that its lock file holds"
-            )));
+        let findings = crate::backup::check_indexes(&mut states, &replica.agreed)?;
+        if !findings.is_empty() {
+            return Err(Ended::No(findings.join("\n")));
         }
         let (entities, keys) = states.counts();
         value["verified"] = json!({"entities": entities, "live_keys": keys});
