@@ -56,7 +56,7 @@ impl Shop {
             ],
         })
         .to_string();
-        let text = include_str!("orders.wat")
+        let text = include_str!("shop.wat")
             .replace("REFUSED_TOTAL", &self.refused_total.to_string())
             .replace("DESCRIPTION_BYTES", &description.len().to_string())
             .replace("DESCRIPTION", &description.replace('"', "\\\""));

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::shop::{FROZEN, Shop, apply, quantities};
+use super::items::{FROZEN, Shop, apply, quantities};
 use super::tools::{archived, beside, run};
 use crate::ctl::{ctl, ctl_json};
 use crate::engine::Engine;

@@ -69,7 +69,7 @@ impl Shop {
 
     pub(super) fn file(&self) -> Vec<u8> {
         let description = self.description.to_string();
-        let text = include_str!("shop.wat")
+        let text = include_str!("items.wat")
             .replace("FROZEN", &FROZEN.to_string())
             .replace("EFFECT", &self.effect.to_string())
             .replace("DESCRIPTION_BYTES", &description.len().to_string())
