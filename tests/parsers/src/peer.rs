@@ -144,11 +144,5 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-const VERSIONS: [EngineVersion; 6] = [
-    EngineVersion::V6,
-    EngineVersion::V7,
-    EngineVersion::V8,
-    EngineVersion::V9,
-    EngineVersion::V10,
-    EngineVersion::TRIAL,
-];
+const VERSIONS: [EngineVersion; 5] =
+    [EngineVersion::V6, EngineVersion::V7, EngineVersion::V8, EngineVersion::V9, EngineVersion::TRIAL];
