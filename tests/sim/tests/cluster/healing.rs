@@ -103,7 +103,7 @@ fn e26_a_replica_that_has_skipped_checkpoints_mends_two_without_an_operator() {
 
 #[test]
 fn e26_a_replica_whose_disk_was_full_mends_two_on_an_idle_cluster() {
-    each_seed("e26_a_replica_whose", 2..4, |seed| {
+    each_seed("e26_a_replica_whose", 0..8, |seed| {
         drop(ClusterWorld::runs_lost_beside_a_disk_that_was_full(seed))
     });
 }

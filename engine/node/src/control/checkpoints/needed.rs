@@ -62,17 +62,19 @@ impl Coordinator {
 
     /// Whether this start cannot give the peers a checkpoint any more.
     fn needs_replay(&self, needed: Slot, marks: Watermarks) -> bool {
+        // A take-over stops the writing of the replica's own keys, even after it has come to nothing. The shards then
+        // soon wait for room, and may never reach a slot that the log has.
+        let may_stall_before = |slot: Slot| self.has_fetched && marks.published < slot;
         let is_at_work = match &self.stage {
             Stage::None | Stage::Gathered { .. } => false,
-            Stage::Taken(gathering) => gathering.slot <= needed,
+            Stage::Taken(gathering) => gathering.slot <= needed && !may_stall_before(gathering.slot),
             Stage::Activating { .. } => true,
             Stage::Fetching { .. } => self.offers.best().is_some(),
         };
         // Enough whole replicas take a new checkpoint when the damaged ones ask for it.
         let whole = self.connected.iter().copied().filter(|peer| !self.needed.of_peers.contains_key(peer));
-        // After a take-over that came to nothing it may never publish the slot, though its log has it.
-        let passed = if self.has_fetched { marks.formed } else { marks.published };
-        needed <= passed && !is_at_work && !self.reports.are_enough_with(whole)
+        let is_missed = needed <= marks.published || needed <= marks.formed && may_stall_before(needed);
+        is_missed && !is_at_work && !self.reports.are_enough_with(whole)
     }
 
     /// The newest checkpoint that a peer needs, that nobody offers, and that would count if this replica took it.
