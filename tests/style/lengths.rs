@@ -57,8 +57,9 @@ fn functions(source: &Source) -> Vec<(String, usize)> {
         let Some(name) = function_name(line) else { continue };
         let indent = line.len() - line.trim_start().len();
         let close = format!("{}}}", " ".repeat(indent));
-        let one_line = line.ends_with('}') || line.ends_with(';');
-        if let Some(length) = lines[start..].iter().position(|line| *line == close).filter(|_| !one_line) {
+        let signature_end = lines[start..].iter().find(|line| line.ends_with(['{', '}', ';']));
+        let has_body = signature_end.is_some_and(|line| line.ends_with('{'));
+        if let Some(length) = lines[start..].iter().position(|line| *line == close).filter(|_| has_body) {
             found.push((format!("{}::{name}", source.path), length + 1));
         }
     }
@@ -79,7 +80,7 @@ fn functions_are_found_with_their_lengths() {
     let source = Source {
         path: "a.rs".into(),
         text:
-            "impl A {\n    pub const fn b(\n        c: u8,\n    ) {\n        d();\n    }\n    fn e() {}\n}\n"
+            "impl A {\n    fn a(\n    );\n    pub const fn b(\n        c: u8,\n    ) {\n        d();\n    }\n    fn e() {}\n}\n"
                 .into(),
     };
     assert_eq!(functions(&source), [("a.rs::b".to_owned(), 5)]);

@@ -54,7 +54,10 @@ fn z14_the_tools_learn_a_module_from_a_replica() {
     again["origin"] = json!({"position": "1.0.0", "responses": ["000900000000000000"]});
     let events = file(&site, "adds.json", again);
     // The tool has no code to ask what the figures mean.
-    assert_eq!(ctl_json(&["submit", &events, "--resend", "--http", &http], 11)[0]["differs"]["first_response"], 9);
+    assert_eq!(
+        ctl_json(&["submit", &events, "--resend", "--http", &http], 11)[0]["differs"]["first_response"],
+        9
+    );
     assert!(
         run(&format!("generate python tally --http {http}"))[0]["source"].to_string().contains("Counter")
     );

@@ -94,8 +94,6 @@ pub(super) fn write(
         mark(LogTip { slot: to, ..tip }, &mut founding)?;
     }
     mark(tip, &mut founding)?;
-    let digest_of =
-        |states: &Retrace| states.digest().unwrap_or_else(|| panic!("a replica without shards")).1;
     let mut digest: Hash = digest_of(states);
     let slots_again: u64 = undo.as_ref().map_or(0, |undo| undo.walked.end.slot.0 - to.0);
     let mut publish = |published: &Published| {
@@ -143,6 +141,10 @@ pub(super) fn write(
     drop(device);
     write_superblock(&directory, who, segment_bytes, founded, lock, states.lasting_declarations())
         .map(|()| digest)
+}
+
+fn digest_of(states: &Retrace) -> Hash {
+    states.digest().unwrap_or_else(|| panic!("a replica without shards")).1
 }
 
 /// Writes a stripe without events.
