@@ -5,6 +5,9 @@
 
 use alloc::vec::Vec;
 
+use zerocopy::little_endian::U16;
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+
 use crate::event::Event;
 use crate::limits::ENTITY_STATE_BYTES_MAX;
 use crate::routing::Routing;
@@ -133,7 +136,7 @@ pub fn carried<'a>(carrier: &Event<'a>) -> Option<Event<'a>> {
         (event.key(), event.number(), event.is_head()) == (carrier.key(), Some(number), false);
     let is_whole: bool = match carrier.version() {
         CARRIER_VERSION => rest.is_empty() && (event.is_plain() || is_same),
-        SWEEP_CARRIER_VERSION => rest.len() == size_of::<SweptPlace>() && is_same,
+        SWEEP_CARRIER_VERSION => rest.len() == size_of::<SweepNote>() && is_same,
         _ => false,
     };
     (is_whole && event.domain() != ENGINE).then_some(event)
@@ -142,11 +145,23 @@ pub fn carried<'a>(carrier: &Event<'a>) -> Option<Event<'a>> {
 /// Where a sweep stands once an event is applied. Only the sweeper reads these bytes.
 pub type SweptPlace = [u8; 24];
 
-/// The place behind the event in a sweep's carrier. Its source keeps that if the event is applied (A21).
-#[must_use]
-pub fn swept_place(carrier: &Event<'_>) -> Option<SweptPlace> {
-    carried(carrier).filter(|_| carrier.version() == SWEEP_CARRIER_VERSION)?;
-    carrier.payload().last_chunk().copied()
+/// What stands behind the event in a sweep's carrier (A21).
+#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C)]
+pub struct SweepNote {
+    /// The source keeps this if the event is applied.
+    pub place: SweptPlace,
+    /// The version of the domain whose sweep has made the event. No other one runs it.
+    pub version: U16,
+}
+
+impl SweepNote {
+    /// That of an event, if it is a sweep's carrier.
+    #[must_use]
+    pub fn of(carrier: &Event<'_>) -> Option<SweepNote> {
+        carried(carrier).filter(|_| carrier.version() == SWEEP_CARRIER_VERSION)?;
+        SweepNote::read_from_suffix(carrier.payload()).ok().map(|(_, note)| note)
+    }
 }
 
 /// A source, as scans and checkpoints have it.

@@ -8,13 +8,13 @@
 
 use alloc::vec::Vec;
 
-use assize_domain::EngineReason;
+use assize_domain::{EngineReason, SourceReason};
 use assize_wire::EventKey;
 use assize_wire::canary::{self, Canary};
 use assize_wire::event::{EVENT_HEADER_BYTES, Event};
 use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
-use assize_wire::source::{COMMAND_VERSION, Command, SourceId, SweptPlace, carried, swept_place};
+use assize_wire::source::{COMMAND_VERSION, Command, SourceId, SweepNote, SweptPlace, carried};
 use assize_wire::version::ENGINE;
 
 use super::asks::Asks;
@@ -125,9 +125,14 @@ impl Serial<'_> {
             return Err(decision);
         }
         let event = inner.unwrap_or(*outer);
+        let note = SweepNote::of(outer);
+        // A module that mends a sweep, or goes back, must not run what the sweep before it has made.
+        if note.is_some_and(|note| self.stripe.versions.get(event.domain()) != Some(note.version.get())) {
+            return Err(of_source((Status::Invalid, SourceReason::OtherSender.number())));
+        }
         let body = event.number().map(|_| body_hash(&event, self.rules.body_seed));
         let source = self.sources.expecting(outer.key(), number, body).map_err(of_source)?;
-        let place = swept_place(outer);
+        let place = note.map(|note| note.place);
         if place.is_some() {
             source.check_keeps_place().map_err(of_source)?;
         }

@@ -99,7 +99,8 @@ fn listed(engine: &Engine, more: &[&str]) -> Vec<Value> {
 
 /// Fills the shop. The odd order lies in the middle of the walk, which has the order of a list.
 fn open_shop(leader: &Engine) {
-    Shop { sweeps: false, ..STUCK }.publish(leader);
+    // These rules would apply the odd order's bonus, if a sweep's event came after `back`.
+    Shop::default().publish(leader);
     for shop in 0..6 {
         apply(leader, (0..ORDERS / 6).map(|n| place(&format!("{shop}:{n}"), &format!("{shop}:1"), 100)));
     }

@@ -9,7 +9,7 @@ use assize_domain::{EngineReason, StreamTime};
 use assize_wire::event::Event;
 use assize_wire::members::Parameters;
 use assize_wire::outcome::{Origin, Outcome, Status};
-use assize_wire::source::{SWEEP_CARRIER_VERSION, carried};
+use assize_wire::source::{SweepNote, carried};
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
@@ -497,7 +497,11 @@ impl Model {
         position: Position,
     ) -> (Event<'a>, (Ended, Changes)) {
         let (before, key) = (self.sources.clone(), event.key().0);
-        if let Some((status, reason)) = self.sources.take_carried(&carrier, &event) {
+        let note = SweepNote::of(&carrier);
+        let is_outdated = note.is_some_and(|note| Some(note.version.get()) != self.modules.version());
+        let outdated =
+            is_outdated.then_some((Status::Invalid, assize_domain::SourceReason::OtherSender as u16));
+        if let Some((status, reason)) = outdated.or_else(|| self.sources.take_carried(&carrier, &event)) {
             return (carrier, (ended(carrier.key().0, status, reason, position, &[]), Vec::new()));
         }
         let (mut outcome, changes) = match event.number() {
@@ -511,7 +515,7 @@ impl Model {
                 self.warden[slice].recorded.pop_back();
             }
         }
-        let is_of_sweep = carrier.version() == SWEEP_CARRIER_VERSION;
+        let is_of_sweep = note.is_some();
         assert!(
             !is_of_sweep || self.engine >= EngineVersion::V10.0,
             "[versions] a sweep's carrier under {}",

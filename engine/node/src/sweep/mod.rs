@@ -25,7 +25,7 @@ use alloc::vec::Vec;
 use assize_domain::{Domain, DomainRegistry, Event, SourceReason};
 use assize_shards::Scanned;
 use assize_wire::outcome::Status;
-use assize_wire::source::{Command, SourceId, swept_place};
+use assize_wire::source::{Command, SourceId, SweepNote};
 use assize_wire::version::ENGINE;
 use assize_wire::{DomainId, EngineVersion, EntityId, LogicVersion, ShardId};
 
@@ -192,7 +192,7 @@ impl Sweep {
         event.number().filter(|_| event.domain() == ENGINE)?;
         let (source, _) = SourceId::in_key(event.key());
         if source == SourceId::of(&self.names.events) {
-            return swept_place(event).map(Place::decode);
+            return SweepNote::of(event).map(|note| Place::decode(note.place));
         }
         let Command::Skip { through } = Command::parse(event.payload())? else { return None };
         let is_own =
@@ -318,7 +318,7 @@ impl Sweep {
         for task in tasks {
             let place = is_carried.then_some(task.place);
             let event = task.event.as_ref().map_err(String::clone).and_then(|event| {
-                let encoded = sender.encode(self.logic.domain, event, place);
+                let encoded = sender.encode(self.logic, event, place);
                 encoded.map_err(|_| format!("its event for {} is too long", task.name(self.domain())))
             });
             match event {

@@ -6,9 +6,10 @@ use alloc::vec::Vec;
 use assize_domain::{Payload, SourceReason};
 use assize_wire::event::{EventError, encode_numbered};
 use assize_wire::outcome::Status;
-use assize_wire::source::{COMMAND_VERSION, Command, Progress, SWEEP_CARRIER_VERSION};
+use assize_wire::source::{COMMAND_VERSION, Command, Progress, SWEEP_CARRIER_VERSION, SweepNote};
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EventKey};
+use assize_wire::{EventKey, LogicVersion};
+use zerocopy::IntoBytes;
 
 use super::{Answer, Cluster, Halt, Place};
 
@@ -42,15 +43,15 @@ impl Sender {
     /// An event under the next number. With a place it goes in a carrier, which moves the bookmark there (A21).
     pub(super) fn encode(
         &mut self,
-        domain: DomainId,
+        logic: LogicVersion,
         payload: &Payload,
         place: Option<Place>,
     ) -> Result<Vec<u8>, EventError> {
         self.numbered += 1;
         let mut event = Vec::new();
-        encode_numbered(&mut event, self.key, self.numbered, domain, payload.version, &payload.bytes)?;
+        encode_numbered(&mut event, self.key, self.numbered, logic.domain, payload.version, &payload.bytes)?;
         let Some(place) = place else { return Ok(event) };
-        event.extend(place.encode());
+        event.extend(SweepNote { place: place.encode(), version: logic.version.into() }.as_bytes());
         let mut carrier = Vec::new();
         encode_numbered(&mut carrier, self.key, self.numbered, ENGINE, SWEEP_CARRIER_VERSION, &event)?;
         Ok(carrier)

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use assize_wire::outcome::{Outcome, Status};
-use assize_wire::source::swept_place;
+use assize_wire::source::SweepNote;
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::{Position, ShardId, Slot};
@@ -55,7 +55,7 @@ impl ExactlyOnce {
                 let key = if event.number().is_some() { event.key().0 >> 64 << 64 } else { event.key().0 };
                 // A sweep's event that has failed leaves its number to the next try (A21).
                 let is_free =
-                    swept_place(&event).is_some() && model.ended[&position].status != Status::Applied;
+                    SweepNote::of(&event).is_some() && model.ended[&position].status != Status::Applied;
                 if event.number() != Some(0) && (key, event.deadline().0) != (0, 0) && !is_free {
                     self.submissions.insert(position, (key, event.deadline().0));
                 }

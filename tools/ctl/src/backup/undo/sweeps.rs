@@ -8,7 +8,7 @@ use assize_node::sweep::{Job, Place, Sweep};
 use assize_typed::modules::Description;
 use assize_wire::manifest::Manifest;
 use assize_wire::outcome::Status;
-use assize_wire::source::{Command, SourceId, swept_place};
+use assize_wire::source::{Command, SourceId, SweepNote};
 use assize_wire::version::ENGINE;
 use assize_wire::{EngineVersion, LogicVersion, Position, Slot, StreamTime};
 
@@ -59,7 +59,7 @@ impl Sweeps {
             self.unmarked.insert(bookmark_of(source), point);
             return;
         }
-        if swept_place(&head).is_some() {
+        if SweepNote::of(&head).is_some() {
             // One mark is enough for events that follow each other.
             let before = Position { index: logged.position.index.wrapping_sub(1), ..logged.position };
             if self.marks.get(&before).is_some_and(|mark| mark.event().key() == head.key()) {
