@@ -108,3 +108,24 @@ fn e25_a_last_slot_beyond_repair_is_kept_and_named_until_the_operator_has_looked
     ask_until(&engine, "/v1/status", |status| status.json().get("troubles").is_none());
     ctl(&["status", "--http", &engine.http()], 0);
 }
+
+#[test]
+fn e25_no_backup_ends_in_silence_before_a_record_that_later_ones_call_durable() {
+    let site = Site::formatted(Settings::small());
+    let engine = site.start();
+    for delta in [100, 1, 1] {
+        engine.client().submit(&[adjust(1, delta)]).expect("an answer");
+    }
+    engine.kill();
+    let superblock = find(read_superblocks(&site.data()).unwrap()).unwrap().superblock;
+    let mut directory = ReadOnlyDirectory::unlocked(&site.data());
+    let mut accepts = Vec::new();
+    for cut in &superblock.cuts {
+        let records = scan_log(&mut directory, &superblock, cut.log, Peers::None).unwrap().records;
+        accepts.extend(records.into_iter().filter(|record| !record.enclosed.is_empty()));
+    }
+    let damaged = accepts[1].location;
+    let segment = Place::Segment(damaged.log, damaged.segment).path(&site.data());
+    decay(&segment, damaged.offset..damaged.offset + u64::from(damaged.bytes), |bytes| bytes[0] ^= 3);
+    ctl(&["backup", "take", path(folder().path()), "--data", path(&site.data())], 4);
+}

@@ -18,11 +18,12 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use assize_device::{Place, ReadOnlyDirectory};
+use assize_node::LogIds;
 use assize_node::agreed::Agreed;
 use assize_node::boot::peers_of;
 use assize_wal::header::{Mark, RecordHeader};
 use assize_wal::operation::DeviceError;
-use assize_wal::recovery::{LogScan, Recovered, RecoveryError, flush_logs};
+use assize_wal::recovery::{LogDecision, LogScan, Recovered, RecoveryError, flush_logs};
 use assize_wal::superblock::Superblock;
 use assize_wal::{Entry, SegmentId, SegmentReader};
 use assize_wire::LogId;
@@ -218,9 +219,13 @@ fn of_one_moment(
     let mut from = copier.source();
     let mut through = Mark::default();
     let logs = flush_logs(&mut from, before)?;
+    let mut broken: Vec<(LogId, u64)> = Vec::new();
     for log in &logs {
         signals.check()?;
         let scan = scan(&mut from, before, *log)?;
+        if LogIds::are_stripes(*log) && scan.decision() == LogDecision::LostFlushed {
+            broken.push((*log, scan.end.offset));
+        }
         let highest = scan.records.iter().map(|record| speaks_of(&record.header)).max();
         through = through.max(highest.unwrap_or_default());
         if let Some(pins) = &mut pins {
@@ -231,6 +236,13 @@ fn of_one_moment(
     for log in flush_logs(&mut from, before)? {
         signals.check()?;
         let scan = scan(&mut from, before, log)?;
+        // A write that the first scan met is over by now. So this is damage, and the copy would simply end there.
+        if broken.contains(&(log, scan.end.offset)) {
+            let lost = Replica::of(data.clone())?.recover().err();
+            return Err(lost
+                .unwrap_or_else(|| Ended::Unreadable(format!("log {log} has a damaged record")))
+                .into());
+        }
         let sizes = from.segments(log)?;
         let headers = scan.records.iter().map(|record| &record.header);
         // Logs that nobody writes are of one moment as they are, and their last accepts may be the only copy (N12).
