@@ -228,7 +228,7 @@ pub(crate) fn following(old: &Description, mut new: Description) -> Result<Descr
         kind.sweeps.retain(|number| !before.sweeps.contains(number));
         if kind.sweeps.len() > 1 {
             return Err(format!(
-                "`{}` has the new sweeps {:?}: publish one at a time",
+                "`{}` has the sweeps {:?}, and none of them has ended: publish one at a time",
                 kind.name, kind.sweeps
             ));
         }

@@ -11,10 +11,11 @@ use serde_json::{Value, json};
 use super::put;
 use crate::applications::resharding::reshard;
 use crate::cluster::{Cluster, Running};
-use crate::ctl::ctl_json;
+use crate::ctl::backup::{folder, path};
+use crate::ctl::{ctl, ctl_json};
 use crate::engine::Engine;
 use crate::faces::{Answer, ask, ask_until, ask_with, post};
-use crate::site::{Settings, Site};
+use crate::site::{Settings, Site, assize, text};
 
 #[derive(Clone, Copy, Default)]
 struct Shop {
@@ -120,6 +121,14 @@ fn await_swept(leader: &Engine) {
     ask_until(leader, "/v1/status", |status| status.json()["sweeps"][0].is_null());
 }
 
+/// What `publish --try` says.
+fn tried_on_backup(site: &Site, shop: Shop) -> String {
+    let (backups, file) = (folder(), tempfile::NamedTempFile::new().unwrap());
+    ctl(&["backup", "take", path(backups.path()), "--data", path(&site.data())], 0);
+    std::fs::write(&file, shop.file()).unwrap();
+    text(&assize().arg("publish").arg(file.path()).args(["--try", path(backups.path())]).output().unwrap())
+}
+
 /// The next publish waits for the sweep's end.
 fn assert_one_bonus_each(leader: &Engine, refused_total: u64) {
     Shop { refused_total, ..MENDED }.publish(leader);
@@ -156,6 +165,8 @@ fn a21_a_sweep_meets_each_entity_once_after_going_back_and_across_restores_to_ot
     let back =
         ask_with(&engine, "POST", "/v1/domains/shop/back", "content-type: application/json\r\n", &body);
     assert_eq!(back.status, 200, "{}", back.body);
+    let tried = tried_on_backup(&sites[0], MENDED);
+    assert!(tried.contains("would go on where it stopped") && !tried.contains("would change"), "{tried}");
     let version = STUCK.publish(&engine);
     await_stuck(&engine, version);
     engine.stop();

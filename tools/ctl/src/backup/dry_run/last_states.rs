@@ -2,11 +2,13 @@
 //!
 //! Each event of a sweep runs on the last states, and its result is dropped.
 
-use assize_domain::reach::Transition;
+use std::sync::Arc;
+
+use assize_domain::reach::{KindSweep, Transition};
 use assize_domain::{Entities, EntityId, Event, Payload};
 use assize_node::agreed::Agreed;
 use assize_node::retrace::{Retrace, RetraceError};
-use assize_node::sweep::Job;
+use assize_node::sweep::{Job, Sweep};
 use assize_wire::event::encode_event;
 use assize_wire::outcome::Status;
 use assize_wire::{EventKey, StreamTime};
@@ -15,7 +17,7 @@ use super::example::answer;
 use super::new_rules::{NewRules, Scratch};
 use super::past::Past;
 use crate::backup::indexes::{each_entity, name_of};
-use crate::backup::sweeps::unfinished;
+use crate::backup::sweeps::{Offline, unfinished};
 use crate::exit::Ended;
 use crate::print::on_one_line;
 use crate::stopped::entity;
@@ -59,6 +61,11 @@ pub(super) fn try_on(states: &mut Retrace, agreed: &Agreed, rules: &NewRules) ->
     let Some(reach) = domain.reach().filter(|reach| reach.may_misfit() || !reach.sweeps().is_empty()) else {
         return Ok(findings);
     };
+    let sweeps = not_begun(states, agreed, rules)?;
+    if sweeps.len() < reach.sweeps().len() {
+        findings
+            .push("A sweep has run before, and would go on where it stopped. It was not tried.".to_owned());
+    }
     let [mut misfits, mut changes, mut failures]: [Cases; 3] = Default::default();
     let mut events: u64 = 0;
     let mut scratch = Scratch::default();
@@ -67,7 +74,7 @@ pub(super) fn try_on(states: &mut Retrace, agreed: &Agreed, rules: &NewRules) ->
         if let Some(index) = reach.misfit(entity, state).filter(|_| reach.may_misfit()) {
             misfits.add(|| format!("`{index}` has no place for {}", name()));
         }
-        if let Some(event) = reach.sweeps().iter().find_map(|sweep| reach.sweep(*sweep, entity, state)) {
+        if let Some(event) = sweeps.iter().find_map(|sweep| reach.sweep(*sweep, entity, state)) {
             events += 1;
             match run(&event, states, agreed, rules, &mut scratch)? {
                 Swept::Nothing => {}
@@ -92,6 +99,21 @@ pub(super) fn try_on(states: &mut Retrace, agreed: &Agreed, rules: &NewRules) ->
         findings.push(format!("The new sweep would wait at {}{}.", failures.first, failures.and_others()));
     }
     Ok(findings)
+}
+
+/// The new sweeps that no earlier publish has begun. Only those meet each entity.
+fn not_begun(states: &mut Retrace, agreed: &Agreed, rules: &NewRules) -> Result<Vec<KindSweep>, Ended> {
+    let mut offline = Offline { states, agreed, publish: &mut |_| unreachable!("it only reads") };
+    let mut sweeps = Vec::new();
+    for mut sweep in Sweep::all_of(&Arc::new(rules.domains.clone()), rules.new, agreed, 0) {
+        offline.catch_up(&mut sweep)?;
+        if let Job::Send(of_kind) = sweep.job()
+            && !sweep.bookmark().is_stored
+        {
+            sweeps.push(of_kind);
+        }
+    }
+    Ok(sweeps)
 }
 
 fn run(

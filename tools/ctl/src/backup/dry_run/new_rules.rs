@@ -16,7 +16,7 @@ use crate::stopped::guarded;
 pub(super) struct NewRules {
     pub(super) old: LogicVersion,
     old_domains: Arc<DomainRegistry>,
-    new: LogicVersion,
+    pub(super) new: LogicVersion,
     /// It reads the events and states of both.
     pub(super) domains: DomainRegistry,
 }
