@@ -227,7 +227,10 @@ def y11_a_follower_writes_nothing_beside_another_key_or_another_history(folder):
         shop.kill(0)
         shutil.rmtree(folder / "data-0")
         shop.id = old
+        # `format` refuses beside an archived cluster, so the other history begins without the archive.
+        archived = (folder / "archive" / old).rename(folder / "aside")
         shop.found("--warden-capacity 1M --entity-capacity 100k --stripe-bytes-max 256KiB --stripe-events-max 1024")
+        archived.rename(folder / "archive" / old)
         assert shop.slot_of(adjust(1)) < before
         shop.follow(0)
         shop.wait_until("the other history is named", lambda: "holds other slots" in shop.alarms(0))
