@@ -29,9 +29,10 @@ pub(crate) fn note(panic: &PanicHookInfo<'_>) {
     });
 }
 
-/// The engine itself has a cause.
+/// The engine itself has a cause, which holds no user's values.
 pub(crate) fn note_own(why: &dyn Display) {
     LAST.set(why.to_string());
+    FOR_LOG.set(why.to_string());
 }
 
 /// The cause of the fault that [`tell`] logs next.

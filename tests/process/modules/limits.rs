@@ -72,8 +72,9 @@ fn z26_a_slow_query_ends_by_its_fuel() {
         let answer = ask_with(&engine, "POST", "/v1/queries", "content-type: application/json\r\n", &query);
         assert!(answer.status == 422 && answer.body.contains("fault"), "{}", answer.body);
         assert_eq!(submit(&engine, "add", 1, 1)["status"], "applied");
-        let said = engine.said();
-        assert!(said.contains("used up their fuel") && !said.contains("hangs"), "{said}");
+        let lines = ask(&engine, "GET", "/v1/domains/tally/logs").body;
+        assert!(lines.contains("used up their fuel"), "{lines}");
+        assert!(!engine.said().contains("hangs"), "{}", engine.said());
         engine.stop();
     }
 }
