@@ -67,7 +67,7 @@ fn make_mistakes(desk: &Desk, port: u16) {
     edit(desk, "bank", "use assize_typed::*;", "this is no Rust");
     desk.expect("bank", &publish, 1, "the build has failed");
     for replica in port..port + REPLICAS {
-        let back = format!("assize publish --http 127.0.0.1:{replica} --back");
+        let back = format!("assize publish --http 127.0.0.1:{replica} --back --from 5");
         desk.expect("bank", &back, 1, "the kind `account` has changed");
     }
     desk.expect(
