@@ -1,34 +1,22 @@
 """Starts of one application as it grows."""
 
-import ctypes
-import os
 import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
-from pathlib import Path
 
 from launcher import processes
-from launcher.checks import require
 from launcher.replicas import Replicas
 
 from .applications import drive, serving, start_driving
 from .ledger import TRANSFERS
 from .round import Cases, Figures, Round
-from .state import await_worst_moment
+from .state import await_worst_moment, peak
 
 ACCOUNTS = 10_000
-LATE_TRANSFERS = 200_000
-PTRACE_DETACH = 17
-PTRACE_SEIZE = 0x4206
-PTRACE_INTERRUPT = 0x4207
-WAIT_FOR_THREADS = 0x40000000
 
 
 def ages(run: Round, *, millions: str = "10 40 70 100", kills: int = 3, pause: int = 0) -> Cases:
     """A ledger with outcomes.changes=false is killed at the worst moment, several times at each of these ages.
 
-    Each start comes after --pause seconds. The bench stops the thread that reads the late index, as if that index had no end.
-    It sends transfers meanwhile, checks the books, and then lets the thread go on.
+    Each start comes after --pause seconds.
     """
     with serving(run, "ledger", 1, "outcomes.changes = false") as cluster:
         cluster.patience_s = 600
@@ -38,8 +26,7 @@ def ages(run: Round, *, millions: str = "10 40 70 100", kills: int = 3, pause: i
             for kill in range(1, kills + 1):
                 kill_at_worst_moment(cluster, transfers(applied(cluster), 100_000_000))
                 time.sleep(pause)
-                figures = start_without_late_index(cluster, lambda: transfers(applied(cluster), LATE_TRANSFERS))
-                yield f"{age} M: kill {kill}", figures
+                yield f"{age} M: kill {kill}", start(cluster)
 
 
 def tpcc_ages(run: Round, *, steps: int = 5, seconds: int = 60, kills: int = 2, pause: int = 0, warehouses: int = 4) -> Cases:
@@ -53,7 +40,7 @@ def tpcc_ages(run: Round, *, steps: int = 5, seconds: int = 60, kills: int = 2, 
             for kill in range(1, kills + 1):
                 kill_at_worst_moment(cluster, f"{mix} 900")
                 time.sleep(pause)
-                yield f"step {step}: kill {kill}", start_without_late_index(cluster, lambda: f"{mix} 3")
+                yield f"step {step}: kill {kill}", start(cluster)
         drive(cluster, f"audit --size {warehouses}")
 
 
@@ -75,46 +62,8 @@ def applied(cluster: Replicas) -> int:
     return max(cluster.metric(0, "shard_live_keys") - ACCOUNTS, 0)
 
 
-def start_without_late_index(cluster: Replicas, late_load: Callable[[], str]) -> Figures:
+def start(cluster: Replicas) -> Figures:
     began = time.monotonic()
     cluster.start(0)
-    with ExitStack() as held:
-        while not cluster.get(0, "/v1/whoami").get("ready"):
-            cluster.check()
-            if thread := late_thread(cluster.running[0].pid):
-                held.enter_context(stopped(thread))
-                break
-            time.sleep(0.01)
-        cluster.await_ready()
-        figures = {"start s": time.monotonic() - began}
-        if cluster.metric(0, "shard_index_late") == 0:
-            return figures
-        figures["late events/s"] = drive(cluster, late_load())["events/s"]
-    released = time.monotonic()
-    cluster.wait_until("the late index has come", lambda: cluster.metric(0, "shard_index_late") == 0)
-    return figures | {"index s": time.monotonic() - released}
-
-
-def late_thread(process: int) -> int | None:
-    for thread in Path(f"/proc/{process}/task").iterdir():
-        with suppress(OSError):
-            if (thread / "comm").read_text() == "late-index\n":
-                return int(thread.name)
-    return None
-
-
-@contextmanager
-def stopped(thread: int) -> Iterator[None]:
-    """A signal would stop all threads of the process."""
-    libc = ctypes.CDLL(None, use_errno=True)
-
-    def trace(request: int) -> None:
-        require(libc.ptrace(request, thread, None, None) == 0, f"ptrace has failed: {os.strerror(ctypes.get_errno())}")
-
-    trace(PTRACE_SEIZE)
-    trace(PTRACE_INTERRUPT)
-    os.waitpid(thread, WAIT_FOR_THREADS)
-    try:
-        yield
-    finally:
-        trace(PTRACE_DETACH)
+    cluster.await_ready()
+    return {"start s": time.monotonic() - began} | peak(cluster)

@@ -20,16 +20,12 @@ FILLING = f"{SAME_ITEMS} --batch 8190 --connections 2"
 
 
 def restart(cluster: Replicas, within: Sequence[str] = ()) -> Figures:
-    """How long it takes until the replica is ready. If its index of old history comes later, also how long that takes."""
+    """How long it takes until the replica is ready."""
     cluster.kill(0)
     began = time.monotonic()
     cluster.start(0, within=within)
     cluster.await_ready()
-    figures = {"start s": time.monotonic() - began}
-    while cluster.metric(0, "shard_index_late") > 0:
-        time.sleep(0.05)
-        figures["index s"] = time.monotonic() - began
-    return figures | peak(cluster)
+    return {"start s": time.monotonic() - began} | peak(cluster)
 
 
 def await_worst_moment(cluster: Replicas) -> None:

@@ -202,7 +202,6 @@ impl Shards {
                         self.told.entities += grant.open().rows().count() as u64;
                     }
                     Exchange::Share(_) | Exchange::Verdict(_) => self.told.messages[1] += 1,
-                    Exchange::Unsorted(_) | Exchange::Sorted(_) => {}
                     Exchange::Return(_) | Exchange::Pieces(_) | Exchange::Endings(_) => {
                         self.told.messages[2] += 1
                     }

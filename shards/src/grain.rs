@@ -25,9 +25,6 @@ pub struct Grain {
     pub hot_keys: u32,
     /// Bytes of a batch of history at most.
     pub history_bytes: u64,
-    /// So many rows of history get an atlas, and so do a quarter as many cold keys (G45). A start leaves a run of
-    /// changes bare that has a quarter as many rows (G46).
-    pub atlas_entries: u64,
     /// The bits of a hash that count. All starts of one replica must have the same.
     pub hash_mask: u64,
 }
@@ -46,27 +43,16 @@ impl Grain {
         whole_entities: 512 << 10,
         hot_keys: 16 << 20,
         history_bytes: 512 << 20,
-        atlas_entries: 96 << 20,
         hash_mask: u64::MAX,
     };
 
-    /// So many pages fit the smallest segment. No record has more before version 9.
+    /// So many pages fit the smallest segment.
     pub(crate) const SMALL_RECORD_PAGES: u32 = 16;
 
-    /// Pages of a record in a log with such segments. Larger records make for larger folios, and a smaller guide (G49).
+    /// Pages of a record in a log with such segments. A start lists each record, so they are large.
     #[must_use]
     pub const fn record_pages_max(segment_bytes: u64) -> u32 {
         if segment_bytes >= 16 << 20 { 64 } else { Grain::SMALL_RECORD_PAGES }
-    }
-
-    /// A start leaves a run of changes bare that has so many rows (G46).
-    pub(crate) fn large_rows(&self) -> u64 {
-        self.atlas_entries.div_ceil(4)
-    }
-
-    /// Rows that one message gives another shard to sort, about (G37). Small pages make for many messages.
-    pub(crate) fn unsorted_rows(&self) -> usize {
-        self.page_rows.min(1024) as usize
     }
 
     /// Runs of history from which on the large ones merge, too (G27).

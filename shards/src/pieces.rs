@@ -40,24 +40,6 @@ pub(crate) fn scatter(arrays: &mut [&mut [u8]], number: usize, mut piece: &[u8])
     true
 }
 
-/// Fills an array that begins at the byte `at` of a summary. `read` gives the piece with a number, if there is one.
-/// False if the summary ends before the array does.
-pub(crate) fn read_array<E>(
-    mut array: &mut [u8],
-    mut at: usize,
-    read: &mut impl FnMut(usize) -> Result<Option<Vec<u8>>, E>,
-) -> Result<bool, E> {
-    while !array.is_empty() {
-        let piece: Vec<u8> = read(at / PIECE_BYTES)?.unwrap_or_default();
-        let within = at % PIECE_BYTES;
-        let length = array.len().min(PIECE_BYTES - within);
-        let Some(bytes) = piece.get(within..within + length) else { return Ok(false) };
-        array.split_off_mut(..length).expect("it is that long").copy_from_slice(bytes);
-        at += length;
-    }
-    Ok(true)
-}
-
 /// What the scrubber compares a piece with (G19).
 pub(crate) fn check_of(piece: &[u8]) -> u64 {
     hash_of_body(piece, 0)

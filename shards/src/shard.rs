@@ -24,7 +24,7 @@
 //! 4. Own stripes of shard s in slots below n are composed, so this one is, too.
 //!
 //! A shard may also wait for its disk, before it examines a slot or opens a turn (`waits.rs`). Such a wait ends
-//! whatever other shards do. One that sorts history for it answers as soon as it gets the message (G37).
+//! whatever other shards do.
 //!
 //! No step waits for room in a channel (X3): what is sent is queued at the sender.
 //!
@@ -35,7 +35,6 @@ mod home;
 mod messages;
 mod own;
 mod reads;
-mod sorters;
 mod waits;
 mod window;
 
@@ -56,7 +55,6 @@ use assize_wire::{
 
 use self::home::{Home, ShardParts};
 use self::own::{OwnStripes, ToExamine};
-use self::sorters::Sorters;
 use self::waits::{Delays, Wait};
 use self::window::Window;
 use crate::arbiter::{Dictated, PanicGuard, Rules, Scratch};
@@ -147,7 +145,6 @@ pub struct Shard {
     outbox: Outbox,
     /// The messages that [`Shard::poll_exchange`] gives out.
     for_others: VecDeque<(ShardId, Exchange)>,
-    sorters: Sorters,
 
     counters: Counters,
     delays: Delays,
@@ -190,11 +187,6 @@ impl Shard {
     /// Whether its stripes ship their events where they can. No outcome depends on that (X14).
     pub fn set_shipping(&mut self, ships: bool) {
         self.rules.ships = ships;
-    }
-
-    /// These shards run on other cores. While this one is much busier, they sort its history (G37).
-    pub fn set_sorters(&mut self, others: Vec<ShardId>) {
-        self.sorters = Sorters::among(others);
     }
 
     /// From now on it has these domains. They include all that the slots under way need (Z7).
@@ -296,7 +288,6 @@ impl Shard {
             rehearsal: None,
             outbox: Outbox::default(),
             for_others: VecDeque::new(),
-            sorters: Sorters::default(),
             counters: Counters::default(),
             delays: Delays::default(),
             effort: Effort::default(),
@@ -637,9 +628,8 @@ impl Shard {
             let is_tidy = entities.cache.is_on || u64::from(entities.records()) == entities.present();
             assert!(is_tidy, "no slot is under way, and an absent entity has a record");
         }
-        let is_readable =
-            !entities.runs.new.tags_pages || self.logic.engine() >= assize_wire::EngineVersion::V9;
-        assert!(is_readable, "G43: a program of this version could not read its runs");
+        let is_readable = entities.runs.new.is_for_version_9 || self.logic.engine() >= EngineVersion::V10;
+        assert!(is_readable, "G45: a program of this version could not read its runs");
         self.window.check_invariants();
         self.own.check_invariants(&self.rules);
         self.home.check_invariants(entities);

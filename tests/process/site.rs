@@ -115,8 +115,6 @@ pub(crate) struct Site {
     pub settings: Settings,
     /// Whether it is started with the program that has the next version of the inventory's logic.
     pub next_logic: Cell<bool>,
-    /// That key of `[rehearsal]`.
-    pub age_factor: Cell<u32>,
     /// Whether it is started with the program that has the next version of the engine.
     pub trial_version: Cell<bool>,
     /// Whether it is started with the program that one kind of event ends.
@@ -142,7 +140,6 @@ impl Site {
             folder,
             settings,
             next_logic: Cell::new(false),
-            age_factor: Cell::new(1),
             trial_version: Cell::new(false),
             deadly: Cell::new(false),
             more_domains: Cell::new(false),
@@ -249,11 +246,6 @@ impl Site {
             .collect();
         let control = if *control_apart { "control = 99\n" } else { "" };
         let logic = if self.next_logic.get() { "[logic]\ninventory = 5\n" } else { "" };
-        // Earlier releases do not know this key.
-        let aged = match self.age_factor.get() {
-            1 => String::new(),
-            factor => format!("age_factor = {factor}\n"),
-        };
         let replica =
             peers.as_ref().map_or_else(String::new, |peers| format!("replica = {}\n", peers.replica));
         let (listen, federation) = peers.as_ref().map_or_else(Default::default, Peers::config_text);
@@ -273,7 +265,7 @@ impl Site {
              [log]\nsegment_bytes = {segment_bytes:?}\nbytes_max = {bytes_max:?}\nsegments_ahead = {segments_ahead}\n\
              checkpoint_bytes = {checkpoint_bytes:?}\n{log}\n\
              [rehearsal]\nallow_faults = {allow_faults}\nvolatile_data = true\n\
-             volatile_journals = {volatile_journals}\n{aged}{logic}[http]\n{http}",
+             volatile_journals = {volatile_journals}\n{logic}[http]\n{http}",
             data = self.data(),
             assignments = assignments.join(", "),
         );

@@ -17,14 +17,16 @@ use crate::operation::SegmentId;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contents {
     segment: SegmentId,
-    rows: Rows,
+    rows: Vec<u8>,
+    /// The header in the last row.
+    last: Header,
 }
 
 impl Contents {
     /// Without a record yet.
     #[must_use]
     pub fn new(segment: SegmentId) -> Contents {
-        Contents { segment, rows: Rows::default() }
+        Contents { segment, rows: Vec::new(), last: [0; RECORD_HEADER_BYTES] }
     }
 
     /// Whose they are.
@@ -35,46 +37,22 @@ impl Contents {
 
     /// Adds the next record of the segment.
     pub fn push(&mut self, identity: &LogIdentity, header: &RecordHeader) {
-        self.rows.push(identity, header);
+        let header: Header = header.encode(identity);
+        for (word, above) in header.as_chunks().0.iter().zip(self.last.as_chunks().0) {
+            let mut difference: u64 = u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above);
+            while difference >= u64::from(MORE) {
+                self.rows.push(difference as u8 | MORE);
+                difference >>= 7;
+            }
+            self.rows.push(difference as u8);
+        }
+        self.last = header;
     }
 
     /// The rows.
     #[must_use]
     pub fn payload(&self) -> &[u8] {
-        self.rows.bytes()
-    }
-}
-
-/// Headers as a payload has them.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rows {
-    bytes: Vec<u8>,
-    /// The header in the last row.
-    last: Header,
-}
-
-impl Default for Rows {
-    fn default() -> Rows {
-        Rows { bytes: Vec::new(), last: [0; RECORD_HEADER_BYTES] }
-    }
-}
-
-impl Rows {
-    pub(crate) fn push(&mut self, identity: &LogIdentity, header: &RecordHeader) {
-        let header: Header = header.encode(identity);
-        for (word, above) in header.as_chunks().0.iter().zip(self.last.as_chunks().0) {
-            let mut difference: u64 = u64::from_le_bytes(*word) ^ u64::from_le_bytes(*above);
-            while difference >= u64::from(MORE) {
-                self.bytes.push(difference as u8 | MORE);
-                difference >>= 7;
-            }
-            self.bytes.push(difference as u8);
-        }
-        self.last = header;
-    }
-
-    pub(crate) fn bytes(&self) -> &[u8] {
-        &self.bytes
+        &self.rows
     }
 }
 

@@ -26,10 +26,10 @@
 //! | 120..128 | last | accept: ballot. outcomes: last slot. entities: its number. keys: the next key. part: records |
 //!
 //! Kind 9 is a run, with its id as `first` and the record's number as `last`. Kind 10 is a table, with `first` and
-//! `last` as keys have them. Kind 11 is a segment's contents, with that segment as `first`. Kind 12 is a memo, with
-//! its slot as `first`.
+//! `last` as keys have them. Kind 11 is a segment's contents, with that segment as `first`. Kinds 12 and 13 are
+//! [unused](Entry::Unused).
 //!
-//! From version 8 of the engine on, kinds 4 and 6 to 12 have the xxh3 of their stored payload in bytes 72..80 (E8).
+//! From version 8 of the engine on, kinds 4 and 6 to 13 have the xxh3 of their stored payload in bytes 72..80 (E8).
 
 use core::fmt;
 
@@ -130,19 +130,16 @@ pub enum Entry {
         /// That segment.
         segment: SegmentId,
     },
-    /// From version 9: the payload tells what a shard has looked for in vain (G47). A start can do without it.
-    Memo {
-        /// The shard.
+    /// Only engine version 9 has written such a record. It repeats other data, and nothing reads it (G46).
+    Unused {
+        /// The header's fields, as they are stored.
+        kind: u8,
+        /// See `kind`.
         shard: ShardId,
-        /// It has looked for nothing of a later slot.
-        slot: Slot,
-    },
-    /// From version 9: the payload lists the records of the segments `first .. next` of the same log (G48).
-    Tome {
-        /// The first of them.
-        first: SegmentId,
-        /// The one behind the last.
-        next: SegmentId,
+        /// See `kind`.
+        first: u64,
+        /// See `kind`.
+        last: u64,
     },
 }
 
@@ -171,10 +168,8 @@ pub enum RecordKind {
     Table,
     /// The contents of a segment.
     Contents,
-    /// A memo for a replay.
-    Memo,
-    /// A list of the records of several segments.
-    Tome,
+    /// What nothing reads, with its number in the header.
+    Unused(u8),
 }
 
 /// Accepted-through: every slot up to `slot` is accepted here, the last under `ballot`. Compared in that order.
@@ -262,8 +257,7 @@ impl Entry {
             Entry::Run { .. } => RecordKind::Run,
             Entry::Table { .. } => RecordKind::Table,
             Entry::Contents { .. } => RecordKind::Contents,
-            Entry::Memo { .. } => RecordKind::Memo,
-            Entry::Tome { .. } => RecordKind::Tome,
+            Entry::Unused { kind, .. } => RecordKind::Unused(*kind),
         }
     }
 
@@ -291,8 +285,7 @@ impl fmt::Display for RecordKind {
             RecordKind::Run => "run of entities",
             RecordKind::Table => "table of cold keys",
             RecordKind::Contents => "segment's contents",
-            RecordKind::Memo => "memo for a replay",
-            RecordKind::Tome => "tome of contents",
+            RecordKind::Unused(_) => "unused record",
         })
     }
 }
@@ -435,7 +428,7 @@ impl RecordHeader {
         Ok(header)
     }
 
-    /// The same for a header that contents or a tome have, wherever it says that it lies.
+    /// The same for a header that contents have, wherever it says that it lies.
     pub(crate) fn decode_listed(
         identity: &LogIdentity,
         row: &[u8; RECORD_HEADER_BYTES],
@@ -479,8 +472,7 @@ impl RecordHeader {
                 (word_hash(u64::from(pieces) << 32 | u64::from(piece)), shard, first, next)
             }
             Entry::Contents { segment } => (Hash::ZERO, ShardId(0), segment.0, 0),
-            Entry::Memo { shard, slot } => (Hash::ZERO, shard, slot.0, 0),
-            Entry::Tome { first, next } => (Hash::ZERO, ShardId(0), first.0, next.0),
+            Entry::Unused { shard, first, last, .. } => (Hash::ZERO, shard, first, last),
             Entry::Idle | Entry::Start => (Hash::ZERO, ShardId(0), 0, 0),
         };
         if self.digest != 0 {
@@ -533,8 +525,7 @@ impl RawHeader {
                 Entry::Table { shard, first: first.0, next: self.last.get(), piece, pieces }
             }
             11 => Entry::Contents { segment: SegmentId(first.0) },
-            12 => Entry::Memo { shard, slot: first },
-            13 => Entry::Tome { first: SegmentId(first.0), next: SegmentId(self.last.get()) },
+            kind @ (12 | 13) => Entry::Unused { kind, shard, first: first.0, last: self.last.get() },
             _ => return None,
         })
     }
@@ -698,8 +689,7 @@ fn kind_code(kind: RecordKind) -> u8 {
         RecordKind::Run => 9,
         RecordKind::Table => 10,
         RecordKind::Contents => 11,
-        RecordKind::Memo => 12,
-        RecordKind::Tome => 13,
+        RecordKind::Unused(kind) => kind,
     }
 }
 

@@ -11,7 +11,6 @@
 //! | [`operation`] | what a device is asked, what it answers, the device and reader interfaces |
 //! | [`log`] | group commit: records in, operations out, durable records out in append order |
 //! | [`contents`] | the list of a segment's records, which a start reads instead of the segment (G20) |
-//! | [`tome`] | the same for several segments of a log of runs (G48) |
 //! | [`recovery`] | scan of every log, the decision tables, what a start resumes from |
 //! | [`journal`] | persistent memory in front of a log of stripes |
 //! | [`superblock`] | its bytes, its two-copy table and its update |
@@ -48,7 +47,6 @@ pub mod recovery;
 pub mod salvage;
 pub mod superblock;
 pub mod tail;
-pub mod tome;
 
 pub use block::{Block, BlockBuffer, BufferPool};
 pub use header::{Entry, LogIdentity, Mark, RecordHeader, RecordKind, RecordLocation};

@@ -102,7 +102,7 @@ format!("the list has it at {address}, but it listens on port {port}: unless tha
         divergences: readings.divergences(),
         troubles: troubles(readings).into_iter().chain(cut_off).collect(),
         sweeps: readings.sweeps.iter().map(sweep_status).collect(),
-        warnings: elsewhere.into_iter().chain(late_index(readings)).collect(),
+        warnings: elsewhere.into_iter().collect(),
         changing: change,
         change_waits: news.waits,
         checkpoints: Checkpoints {
@@ -204,13 +204,6 @@ fn stage_status((stage, readings): (&&'static str, &StageReadings)) -> StageStat
         max_us: us(readings.max_ns),
         counts: readings.occupied().collect(),
     }
-}
-
-/// It passes by itself, so it is no trouble. But it explains a low rate, and a rebuild that waits (G49).
-fn late_index(readings: &Readings) -> Option<String> {
-    let text: &str = "it still reads the index of old history. Until then it is slower, and a purge or a peer that \
-                      needs its checkpoint waits";
-    readings.shards.iter().any(|shard| shard.index_late == 1).then(|| text.to_owned())
 }
 
 fn troubles(readings: &Readings) -> Vec<String> {
@@ -348,16 +341,6 @@ mod tests {
         board.write_control(&ControlNumbers { engine: 5, chosen: 9, ..ControlNumbers::default() });
         board.write_core(0, &CoreNumbers { quarantined: 1, ..CoreNumbers::default() });
         assert_eq!(status_of(&board)["engine"]["in_force"], 6);
-    }
-
-    #[test]
-    fn g49_a_late_index_is_a_warning_and_no_trouble() {
-        let board = Board::new(1, 2);
-        assert_eq!(status_of(&board).get("warnings"), None);
-        board.write_shard(1, &ShardNumbers { index_late: 1, ..ShardNumbers::default() });
-        let status = status_of(&board);
-        assert!(status["warnings"][0].as_str().unwrap().contains("still reads the index of old history"));
-        assert_eq!(status.get("troubles"), None);
     }
 
     #[test]

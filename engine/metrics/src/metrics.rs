@@ -493,12 +493,6 @@ pub const METRICS: &[Metric] = &[
             "Memory with which a shard finds keys and entities on its disk",
         ),
     ),
-    gauge(
-        "assize_shard_index_late",
-        BY_SHARD,
-        Value::Shard(|shard| shard.index_late),
-        "1 while a shard runs without the index of its old history",
-    ),
     counter(
         "assize_shard_events_total",
         &["shard", "status"],

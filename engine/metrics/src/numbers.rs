@@ -200,8 +200,6 @@ numbers! {
         run_bytes,
         /// Memory with which it finds keys and entities on its disk.
         summary_bytes,
-        /// 1 while it runs without the index of its old history.
-        index_late,
         /// Events that its domains applied, since this start; the next ones likewise.
         applied,
         /// Events that its domains refused.

@@ -6,8 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use assize_consensus::Offer;
-use assize_shards::disk::Damage;
-use assize_shards::{Exchange, KeyLifetime, LateIndex, Name, ReadEntity, StripeBytes};
+use assize_shards::{Exchange, KeyLifetime, Name, ReadEntity, StripeBytes};
 use assize_wal::{LogCut, Mark, Quarantine};
 use assize_wire::checkpoint::PartHead;
 use assize_wire::manifest::{ChosenList, Ordered};
@@ -194,13 +193,6 @@ pub enum CoreMessage {
         home: ShardId,
         /// The entities.
         names: Vec<Name>,
-    },
-    /// From a thread of the start: the index that a shard has begun without, or why it cannot be read (G46).
-    LateIndex {
-        /// The shard, owned by the receiver.
-        shard: ShardId,
-        /// Nobody else has it.
-        index: Result<Arc<LateIndex>, Damage>,
     },
     /// A client's read, to the home of some of its entities.
     Read(ReadPart),

@@ -132,7 +132,6 @@ impl Core {
         for shard in &mut shards {
             shard.handle_failure_domain(own.0, own.1);
             shard.store.number_runs_above(run_id_floor(storage.log.incarnation()));
-            shard.store.prepare_starts();
             shard.handle_members(if canary::armed(Canary::OldVotersCompare) { first } else { members });
         }
         let mut control =
@@ -149,8 +148,6 @@ impl Core {
         if listening {
             out.tell(Output::Listen);
         }
-        let of_other_cores = || (0..layout.shards()).map(ShardId).filter(|shard| layout.owner(*shard) != id);
-        shards.iter_mut().for_each(|shard| shard.set_sorters(of_other_cores().collect()));
         let standing = Standing {
             id,
             layout: Arc::clone(&layout),

@@ -12,7 +12,7 @@ use assize_domain::DomainRegistry;
 use assize_gate::crew::{self, Worker};
 use assize_metrics::Board;
 use assize_node::FederationConfig;
-use assize_node::boot::{LateLoad, ReadError, Started, docket_start, start_shard};
+use assize_node::boot::{ReadError, docket_start, start_shard};
 use assize_node::{
     ControlStart, CoordinatorStart, Core, CoreConfig, CoreMessage, CoreStart, Greeting, Layout, LeaseUse,
     UsherLimits,
@@ -25,7 +25,6 @@ use assize_wire::{CoreId, LogId, ShardId, Slot};
 use crossbeam_channel::{Receiver, Sender};
 
 use super::guard::CatchUnwind;
-use super::late::LateLoader;
 use super::loaders::Threads;
 use super::logic::{Logic, logic_start};
 use super::pinning::{on_near_cpus, pin};
@@ -115,13 +114,9 @@ impl CoreThread {
             let held: Vec<_> = held.map(|domain| domain.id()).collect();
             let prefaults = plan.config.memory.prefault;
             let panic_guard = CatchUnwind { doing, board: Arc::clone(&board) };
-            let directory = plan.directory.clone();
-            let build = || {
-                let (core, late) = with_prefaults(prefaults, || plan.build(panic_guard))?;
-                Ok((core, LateLoader::start(late, directory, peers[usize::from(id.0)].clone())))
-            };
-            let (mut core, _late_loader) = match on_near_cpus(pinned, build) {
-                Ok(built) => built,
+            let build = || with_prefaults(prefaults, || plan.build(panic_guard));
+            let mut core = match on_near_cpus(pinned, build) {
+                Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };
             core.scrub_every(scrub_every_ns);
@@ -206,12 +201,12 @@ impl CorePlan {
         doing
     }
 
-    fn build(self, guard: CatchUnwind) -> Result<(Core, Vec<LateLoad>), ReadError> {
+    fn build(self, guard: CatchUnwind) -> Result<Core, ReadError> {
         let CorePlan { id, owned, config, agreed, layout, domains, greeting, federation, rehearsal, .. } =
             self;
         let Logic { in_force: logic, wanted } = self.logic;
         let recovered = self.recovered;
-        let mut loaders = Threads::all(self.directory);
+        let mut loaders = Threads::new(self.directory);
         let identity = log_identity(&self.superblock);
         let quarantine = self.superblock.quarantine;
         let routing = agreed.routing();
@@ -220,13 +215,11 @@ impl CorePlan {
         let mut budget =
             config.memory.budget(&agreed.under(self.superblock.list.as_deref()), domains.state_bytes_max());
         budget.grain.record_pages = Grain::record_pages_max(identity.segment_bytes);
-        budget.grain.atlas_entries = budget.grain.atlas_entries.div_ceil(config.rehearsal.age_factor);
         let mut shards: Vec<Shard> = Vec::new();
-        let mut late_loads = Vec::new();
         for shard in &owned {
             let config = agreed.shard_config(*shard, config.replica_id(), logic, budget);
             let checkpoint = recovered.checkpoint.as_ref();
-            let Started { shard, late } = start_shard(
+            let shard = start_shard(
                 &mut loaders,
                 identity,
                 checkpoint,
@@ -235,7 +228,6 @@ impl CorePlan {
                 Arc::clone(&guard),
             )?;
             shards.push(shard.with_declared_faults(&recovered.declared).with_detail(detail));
-            late_loads.extend(late);
         }
         shards.iter_mut().for_each(|shard| shard.set_shipping(config.cores.ship));
         if routing.shards > 1 && domains.have_partitions() {
@@ -283,7 +275,7 @@ impl CorePlan {
             event_entities_max: agreed.event_entities_max as usize,
             ..config.usher_limits()
         };
-        let core = Core::new(CoreConfig {
+        Ok(Core::new(CoreConfig {
             id,
             layout,
             routing,
@@ -301,8 +293,7 @@ impl CorePlan {
             quarantine,
             rehearsal,
             logic,
-        });
-        Ok((core, late_loads))
+        }))
     }
 }
 

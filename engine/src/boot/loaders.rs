@@ -10,27 +10,12 @@ use assize_wal::SegmentReader;
 /// Starts threads for each batch of loads. They run on the CPUs that the calling thread has.
 pub(super) struct Threads<Reader> {
     reader: Reader,
-    /// So many new threads read at once.
-    reading: usize,
-    /// So many new threads compute at once.
-    computing: usize,
 }
 
 impl<Reader> Threads<Reader> {
-    /// While the core waits for them.
-    pub(super) fn all(reader: Reader) -> Threads<Reader> {
-        Threads { reader, reading: THREADS_MAX, computing: cpus().saturating_sub(1).min(THREADS_MAX) }
+    pub(super) fn new(reader: Reader) -> Threads<Reader> {
+        Threads { reader }
     }
-
-    /// While the core runs. It needs a CPU, and its small reads must not wait behind many large ones.
-    pub(super) fn beside_core(reader: Reader) -> Threads<Reader> {
-        let threads = cpus().saturating_sub(2).min(THREADS_MAX);
-        Threads { reader, reading: threads, computing: threads }
-    }
-}
-
-fn cpus() -> usize {
-    thread::available_parallelism().map_or(1, usize::from)
 }
 
 impl<Reader: SegmentReader + Clone + Sync> Loaders for Threads<Reader> {
@@ -40,11 +25,12 @@ impl<Reader: SegmentReader + Clone + Sync> Loaders for Threads<Reader> {
 
     fn run(&mut self, loads: Vec<Load<'_>>, meanwhile: &mut dyn FnMut()) {
         let reader = &self.reader;
-        share_out(loads, self.reading, |load| load(&mut reader.clone()), meanwhile);
+        share_out(loads, THREADS_MAX, |load| load(&mut reader.clone()), meanwhile);
     }
 
     fn compute(&mut self, jobs: Vec<Job<'_>>, meanwhile: &mut dyn FnMut(&mut dyn Loaders)) {
-        share_out(jobs, self.computing, |job| job(), &mut || meanwhile(self));
+        let cpus = thread::available_parallelism().map_or(1, usize::from);
+        share_out(jobs, cpus - 1, |job| job(), &mut || meanwhile(self));
     }
 }
 
@@ -87,7 +73,7 @@ mod tests {
     #[test]
     fn g36_each_load_runs_once_beside_others_and_beside_the_calling_thread() {
         let folder = tempfile::tempdir().unwrap();
-        let mut threads = Threads::all(DataDirectory::open(folder.path(), true).unwrap());
+        let mut threads = Threads::new(DataDirectory::open(folder.path(), true).unwrap());
         // Nobody passes unless two loads and the calling thread are here at once.
         let meeting = &Barrier::new(3);
         let mut runs = [0; 5 * THREADS_MAX];
@@ -112,7 +98,7 @@ mod tests {
     #[test]
     fn g36_each_job_runs_once_while_the_calling_thread_runs_loads() {
         let folder = tempfile::tempdir().unwrap();
-        let mut threads = Threads::all(DataDirectory::open(folder.path(), true).unwrap());
+        let mut threads = Threads::new(DataDirectory::open(folder.path(), true).unwrap());
         let mut runs = [0; 5 * THREADS_MAX];
         let jobs = runs.iter_mut().map(|runs| -> Job<'_> { Box::new(move || *runs += 1) });
         let mut logs = Vec::new();

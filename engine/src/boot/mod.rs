@@ -22,7 +22,6 @@ mod error;
 mod format;
 mod guard;
 pub(crate) mod journals;
-mod late;
 mod listen;
 mod loaders;
 mod logic;

@@ -181,7 +181,6 @@ fn of_shard(shard: &ShardGauges<'_>) -> ShardNumbers {
         merges: shard.storage.merges,
         run_bytes: shard.run_bytes,
         summary_bytes: shard.storage.summary_bytes,
-        index_late: shard.storage.is_late.into(),
         applied: counters.endings.of(Status::Applied),
         rejected: counters.endings.of(Status::Rejected),
         faults: counters.endings.of(Status::Fault),

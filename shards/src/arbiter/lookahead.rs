@@ -152,7 +152,7 @@ impl Lookahead {
             self.maybe_new.push(hash);
         }
         if !entities.may_have_record(name) {
-            return entities.runs.prefetch_changes(name, hash);
+            return entities.runs.now().prefetch_filters(name, hash);
         }
         entities.prefetch_hash(hash);
         let before = self.untrailed.len();

@@ -371,7 +371,6 @@ impl Shard {
     pub fn handle_checkpoint_active(&mut self, head: &PartHead) {
         assert_eq!(head.shard, self.rules.shard, "the part of another shard");
         self.warden.confirm_saved(head.keys_from, head.keys_next);
-        self.store.entities.runs.note_active();
     }
 
     /// Begins a checkpoint of all that this shard has after the slot that was executed last, at that slot's stream
@@ -406,8 +405,8 @@ impl Shard {
     /// A peer is about to send the rows of this part in order. Returns their runs, unless the rows fit memory (G42).
     pub fn runs_for(&mut self, head: &PartHead) -> Option<PartRuns> {
         let needs_runs = self.is_outgrown_by(head) && self.store.entities.runs.now().has_agreed_order();
-        let tags_pages = head.logic.engine() >= EngineVersion::V9;
-        needs_runs.then(|| self.store.entities.runs.begin_part(head.entities, 1, tags_pages))
+        let is_for_version_9 = head.logic.engine() < EngineVersion::V10;
+        needs_runs.then(|| self.store.entities.runs.begin_part(head.entities, 1, is_for_version_9))
     }
 
     /// Whether its entities lie in runs, and would do so under any other budget (G28).
@@ -436,7 +435,7 @@ impl Shard {
         let mut new = runs.new;
         new.last_id = id_floor;
         new.grain.record_pages = Grain::record_pages_max(segment_bytes);
-        new.tags_pages = self.logic.engine() >= EngineVersion::V9;
+        new.is_for_version_9 = self.logic.engine() < EngineVersion::V10;
         PartRuns::new(runs.now().order, new, rows_max, shards)
     }
 

@@ -13,8 +13,8 @@ use assize_wire::{DomainId, EntityId, ShardId, Slot, StreamTime};
 use crate::limits::WINDOW_SLOTS_MAX;
 use crate::lsm::disk::{Damage, Place};
 use crate::lsm::intake::Intake;
-use crate::lsm::runs::{AtlasKind, NewFilter, Places, Run, Snapshot, Total};
-use crate::warden::{KeysAt, KeysError, StoredTable, TableMaker};
+use crate::lsm::runs::{NewFilter, Run, Snapshot, Total};
+use crate::warden::{KeysAt, KeysError, StoredTable};
 use crate::{PanicGuard, Shard, ShardConfig};
 
 /// A shard that is taking up a part: give it the records of entities, its runs, where its keys lie, its tables and the
@@ -33,8 +33,8 @@ pub struct ShardRestore {
     has_runs: bool,
 }
 
-/// The summary of a run that a start has read.
-pub struct StoredRun(pub(crate) Run);
+/// An entry of a checkpoint's list that a start has read: the summary of a run, unless it has no rows.
+pub struct StoredRun(Option<Run>);
 
 impl StoredRun {
     /// `read` gives the payload of one of its `records`.
@@ -43,28 +43,10 @@ impl StoredRun {
     /// What `read` says; and inside, [`RestoreError`].
     pub fn read<E>(
         listed: ListedRun,
-        records: Places,
+        records: Vec<Place>,
         read: impl FnMut(Place) -> Result<Vec<u8>, E>,
     ) -> Result<Result<StoredRun, RestoreError>, E> {
         Ok(Run::restore(listed, records, read)?.map(StoredRun).map_err(RestoreError::Damage))
-    }
-
-    /// The same with only its guide. An atlas comes whole.
-    ///
-    /// # Errors
-    /// As [`StoredRun::read`].
-    pub fn read_bare<E>(
-        listed: ListedRun,
-        records: Places,
-        read: impl FnMut(Place) -> Result<Vec<u8>, E>,
-    ) -> Result<Result<StoredRun, RestoreError>, E> {
-        Ok(Run::restore_bare(listed, records, read)?.map(StoredRun).map_err(RestoreError::Damage))
-    }
-
-    /// Whether it is an atlas.
-    #[must_use]
-    pub fn is_atlas(&self) -> bool {
-        self.0.atlas_kind().is_some()
     }
 }
 
@@ -170,33 +152,15 @@ impl ShardRestore {
 
     /// Takes up the next run.
     pub fn run(&mut self, StoredRun(run): StoredRun) {
+        let Some(run) = run else { return };
         self.has_runs = true;
-        self.shard.store.entities.runs.push(run);
-    }
-
-    /// Whether this run may be taken up bare, beside the atlases that it has (G46).
-    #[must_use]
-    pub fn takes_bare_run(&self, run: &StoredRun) -> bool {
-        self.shard.store.entities.runs.may_stay_bare(&run.0)
-    }
-
-    /// The same of a table.
-    #[must_use]
-    pub fn takes_bare_table(&self, table: &StoredTable) -> bool {
-        self.shard.store.entities.runs.now().atlases_of(AtlasKind::Keys).any(|atlas| table.is_in(atlas))
-    }
-
-    /// Something is bare, so the shard is to get a late index. Until then it goes by these memos (G47).
-    pub fn await_late_index(&mut self, memos: &[Vec<u8>]) {
-        let Shard { warden, store, .. } = &mut self.shard;
-        warden.await_tables(store.entities.runs.now().atlases_of(AtlasKind::Keys));
-        store.entities.runs.await_late_index(memos);
+        self.shard.store.entities.runs.restore(run);
     }
 
     /// The runs that it has taken up.
     #[must_use]
     pub fn runs(&self) -> Snapshot {
-        self.shard.store.entities.runs.unpinned()
+        self.shard.store.entities.runs.now().unpinned()
     }
 
     /// Where the next of the records lies that cover its keys.
@@ -216,9 +180,11 @@ impl ShardRestore {
         self.shard.warden.restores_cold(self.head.keys_next)
     }
 
-    /// Takes up such a table, if it wants tables and this one has the next key. Returns a maker for a bare one.
-    pub fn table(&mut self, table: StoredTable) -> Option<TableMaker> {
-        self.wants_tables().then(|| self.shard.warden.restore_table(table))?
+    /// Takes up such a table, if it wants tables and this one has the next key.
+    pub fn table(&mut self, table: StoredTable) {
+        if self.wants_tables() {
+            self.shard.warden.restore_table(table);
+        }
     }
 
     /// Takes up a record of the keys `first .. next`.
@@ -270,11 +236,11 @@ impl ShardRestore {
             // The rows themselves are compared with the head by each full merge and each backup (G18).
             let entities = &mut self.shard.store.entities;
             entities.restore_count(self.shard.window.entities_executed);
-            entities.runs.take_filter(filter);
+            entities.runs.restore_filter(filter);
             let mut of_rows: SumDigest = expected.sum;
             of_rows.remove(found.sum);
             entities.cache.sum.join(of_rows);
-            self.shard.store.listed = Some(entities.runs.unpinned());
+            self.shard.store.listed = Some(entities.runs.now().unpinned());
             self.shard.turn_to_runs();
         } else if is_partial {
             let ShardRestore { unread, taken_bytes, .. } = self;

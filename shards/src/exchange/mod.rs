@@ -20,7 +20,6 @@ use alloc::collections::VecDeque;
 use assize_wire::{ShardId, Slot};
 
 use crate::arbiter::{Parcel, Share};
-use crate::lsm::runs::{Sorted, Unsorted};
 use crate::warden::Ask;
 
 /// A message from one shard to another.
@@ -44,23 +43,18 @@ pub enum Exchange {
     Verdict(Box<Ask>),
     /// How the events of the new ones ended.
     Endings(Box<Ask>),
-    /// Rows of history that the receiver is to sort (G37).
-    Unsorted(Box<Unsorted>),
-    /// Those rows in order.
-    Sorted(Box<Sorted>),
 }
 
 impl Exchange {
-    /// The slot of the stripe it is about, if it is about one.
+    /// The slot of the stripe it is about.
     #[must_use]
-    pub fn slot(&self) -> Option<Slot> {
+    pub fn slot(&self) -> Slot {
         match self {
-            Exchange::Claim(claim) => Some(claim.slot()),
-            Exchange::Share(share) => Some(share.position.slot),
-            Exchange::Grant(rows) | Exchange::Return(rows) => Some(rows.open().slot),
-            Exchange::Parcel(parcel) | Exchange::Pieces(parcel) => Some(parcel.slot()),
-            Exchange::Ask(ask) | Exchange::Verdict(ask) | Exchange::Endings(ask) => Some(ask.slot),
-            Exchange::Unsorted(_) | Exchange::Sorted(_) => None,
+            Exchange::Claim(claim) => claim.slot(),
+            Exchange::Share(share) => share.position.slot,
+            Exchange::Grant(rows) | Exchange::Return(rows) => rows.open().slot,
+            Exchange::Parcel(parcel) | Exchange::Pieces(parcel) => parcel.slot(),
+            Exchange::Ask(ask) | Exchange::Verdict(ask) | Exchange::Endings(ask) => ask.slot,
         }
     }
 }

@@ -151,7 +151,8 @@ impl Disk {
     pub(crate) fn write(
         &mut self,
         of_merge: bool,
-        (run, number): (u64, u64),
+        run: u64,
+        number: u64,
         flush: bool,
         payload: Vec<u8>,
     ) -> Ticket {
@@ -162,7 +163,11 @@ impl Disk {
     }
 
     pub(crate) fn handle_written(&mut self, ticket: Ticket, place: Place) {
-        self.written.entry(ticket).and_modify(|written| *written = Some(place));
+        assert!((place.bytes as usize).is_multiple_of(BLOCK_BYTES), "{place:?} is no whole record");
+        // A writer that was given up has forgotten its tickets.
+        if let Some(written) = self.written.get_mut(&ticket) {
+            assert_eq!(written.replace(place), None, "{ticket:?} is written twice");
+        }
     }
 
     /// Where a record lies, once it is durable and was read back (G18).

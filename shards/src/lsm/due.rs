@@ -11,8 +11,6 @@ pub(super) struct Done {
     changed: u64,
     /// Those that they have used, and that a start would not load (G31).
     unwarmed: u64,
-    /// The further reads that both take while runs are bare (G46).
-    late_reads: u64,
     held_work: u64,
     full_merges: u64,
 }
@@ -24,9 +22,8 @@ impl Done {
             loaded: counts.claimed_loads,
             changed: counts.newly_changed,
             unwarmed: counts.unwarmed,
-            late_reads: counts.late_reads,
             held_work: counts.held_work,
-            full_merges: entities.runs.merged[1],
+            full_merges: entities.runs.compaction.ended_full,
         }
     }
 
@@ -35,7 +32,6 @@ impl Done {
             loaded: self.loaded - before.loaded,
             changed: self.changed - before.changed,
             unwarmed: self.unwarmed - before.unwarmed,
-            late_reads: self.late_reads - before.late_reads,
             held_work: self.held_work - before.held_work,
             full_merges: self.full_merges - before.full_merges,
         }
@@ -44,8 +40,8 @@ impl Done {
     /// How long a replay of this would take, in hundredths of what asks for a checkpoint.
     pub(super) fn replay_hundredths(self, grain: &Grain, reaches: bool) -> u64 {
         let reads = match reaches {
-            true => HELD_READ_WEIGHT * (self.loaded.max(self.unwarmed) + self.late_reads),
-            false => (self.loaded + self.late_reads).max(self.changed),
+            true => HELD_READ_WEIGHT * self.loaded.max(self.unwarmed),
+            false => self.loaded.max(self.changed),
         };
         let of_reads = 100 * reads / u64::from(grain.checkpoint_entities);
         of_reads.max(100 * self.held_work / u64::from(grain.checkpoint_work))
@@ -53,9 +49,11 @@ impl Done {
 
     /// Whether a checkpoint after this would let the log of runs give up segments, or a full merge begin.
     pub(super) fn frees_log(self, entities: &Entities) -> bool {
+        let runs = &entities.runs;
         self.full_merges > 0
-            || entities.runs.purging().0 && !entities.runs.is_late()
-            || self.loaded + self.changed > 0 && entities.runs.wants_full_merge(entities.present())
+            || runs.compaction.is_purge_due
+            || self.loaded + self.changed > 0
+                && runs.compaction.wants_full_merge(runs.now(), entities.present())
     }
 }
 

@@ -36,17 +36,17 @@ impl Store {
         bytes_max: usize,
         out: &mut Vec<u8>,
     ) -> Option<Result<u64, Waits>> {
-        if self.entities.runs.sealed() >= 2 && !is_given_up {
+        if self.entities.runs.changes.sealed() >= 2 && !is_given_up {
             return Some(Err(Waits));
         }
         if self.entities.save_next(CHECKPOINT_STEP_ENTITIES, out).is_some() {
             return Some(Ok(0));
         }
-        self.entities.runs.seal();
+        self.entities.runs.changes.seal();
         if is_given_up {
             return None;
         }
-        if self.entities.runs.sealed() > 0 || !self.entities.runs.history.has_written_checkpoint() {
+        if self.entities.runs.changes.sealed() > 0 || !self.entities.runs.history.has_written_checkpoint() {
             return Some(Err(Waits));
         }
         let Export { walk, encoded, given, total } = export?;

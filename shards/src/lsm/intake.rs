@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::Store;
 use crate::lsm::disk::{Damage, Place, Ticket};
-use crate::lsm::runs::{Hashed, Total, hashed_rows, rising_end};
+use crate::lsm::runs::{Hashed, Total, hashed_rows};
 
 /// What is left of it.
 #[derive(Debug)]
@@ -31,13 +31,13 @@ impl Store {
             intake.reading.push_back((place, self.disk.read(place, true)));
         }
         let mut found: Total = intake.found;
-        found.join(self.entities.runs.ordered_total());
+        found.join(self.entities.runs.ordered.taken);
         let Some((place, ticket)) = intake.reading.front().copied() else {
             if found != intake.expected {
                 self.disk.damage.get_or_insert(Damage::Sum);
                 return false;
             }
-            if !self.entities.runs.end_ordered() {
+            if !self.entities.runs.ordered.end() {
                 return false;
             }
             self.intake = None;
@@ -45,7 +45,8 @@ impl Store {
             self.entities.cache.counts.claimed_loads += u64::from(self.budget.grain.checkpoint_entities);
             return true;
         };
-        let has_room: bool = self.entities.takes_more() && self.entities.runs.takes_ordered(&mut self.disk);
+        let has_room: bool =
+            self.entities.takes_more() && self.entities.runs.ordered.has_room(&mut self.disk);
         let Some(payload) = has_room.then(|| self.disk.take(ticket)).flatten() else { return false };
         let taken_bytes: usize = core::mem::take(&mut intake.taken_bytes);
         let left: u64 = intake.expected.count.saturating_sub(found.count);
@@ -61,7 +62,7 @@ impl Store {
 
     /// Whether these entities of a checkpoint end with rows that would go past the cache.
     pub(crate) fn ends_in_order(&self, payload: &[u8]) -> bool {
-        self.rows_in(payload).is_some_and(|rows| rising_end(&rows, &self.budget.grain).is_some())
+        self.rows_in(payload).is_some_and(|rows| self.entities.runs.ordered.rising_end(&rows).is_some())
     }
 
     /// Returns the total of those that go into the cache, or none if they are not sound. With these entities, so many
@@ -69,7 +70,8 @@ impl Store {
     pub(super) fn take_rows(&mut self, payload: &[u8], left: u64) -> Option<Total> {
         let rows: Vec<Hashed<'_>> = self.rows_in(payload)?;
         let mut total = Total::default();
-        for (_, row) in self.entities.runs.take_ordered(&rows, left, &mut self.disk) {
+        let runs = &mut self.entities.runs;
+        for (_, row) in runs.ordered.take(&rows, left, &mut runs.new, &mut self.disk) {
             self.entities.restore(&row.name(), row.state().get()?).then_some(())?;
             total.add(*row);
         }

@@ -1,5 +1,15 @@
 //! The [`Store`] of one shard: a log-structured merge tree (LSM) of its entities.
 //!
+//! An entity that is in use has a *record* in the memtable. While all of them fit, that is the whole store. Later the
+//! memtable is a cache, and each entity has *rows* in sorted runs on the disk:
+//! * **Written.** A changed record becomes a row when the cache needs room, or at a checkpoint. Batches of rows become
+//!   runs. A record may leave the cache once its row is in one. History goes to its own runs without a record.
+//! * **Found.** A look-up asks the memtable, and then the filters of the runs. A match costs the read of one page.
+//! * **Merged.** Runs of like size become one, which has only the newest row of each entity.
+//! * **Loaded.** A checkpoint lists its runs. A start reads their summaries, and leaves the rows on the disk.
+//!
+//! The head of `runs/mod.rs` names the file of each step.
+//!
 //! | file | is |
 //! |---|---|
 //! | `memtable/` | the records in memory: loads, spills and eviction |
@@ -80,8 +90,6 @@ pub struct StorageCounts {
     pub page_reads: u64,
     /// Entities that were created as history.
     pub history_rows: u64,
-    /// Those of them that another shard has sorted (G37).
-    pub sorted_elsewhere: u64,
     /// Runs.
     pub runs: u64,
     /// Spills that were begun.
@@ -92,10 +100,6 @@ pub struct StorageCounts {
     pub full_merges: u64,
     /// Whether a merge is under way.
     pub is_merging: bool,
-    /// Atlases.
-    pub atlases: u64,
-    /// Whether it runs without its late index (G46).
-    pub is_late: bool,
     /// Times that a slot had to wait for room in the ring or the cache.
     pub waits: u64,
     /// Bytes of memory for summaries and tables of cold keys.
@@ -104,23 +108,20 @@ pub struct StorageCounts {
 
 impl Store {
     pub(crate) fn new(capacity: u32, state_bytes_max: usize, seed: u64, budget: Budget) -> Store {
-        let (disk, intake, listed, checkpointed, hints, scans, scrub) = Default::default();
-        let entities = Entities::new(capacity, state_bytes_max, seed, &budget);
-        let row_bytes: usize = ENTITY_HEAD_BYTES + state_bytes_max;
         Store {
-            entities,
-            disk,
+            entities: Entities::new(capacity, state_bytes_max, seed, &budget),
+            disk: Disk::default(),
             budget,
             offered_pool: None,
             reaches: false,
             state_bytes_max,
-            row_bytes,
-            intake,
-            listed,
-            checkpointed,
-            hints,
-            scans,
-            scrub,
+            row_bytes: ENTITY_HEAD_BYTES + state_bytes_max,
+            intake: None,
+            listed: None,
+            checkpointed: Done::default(),
+            hints: hints::Hints::default(),
+            scans: scan::Scans::default(),
+            scrub: scrub::Cursor::default(),
         }
     }
 
@@ -165,7 +166,7 @@ impl Store {
     pub(crate) fn make_room(&mut self, at_leisure: bool) -> bool {
         let Store { entities, disk, .. } = self;
         let has_moved = entities.spill();
-        let has_written = entities.runs.write(disk)
+        let has_written = entities.runs.write_changes(disk)
             | entities.write_ordered(disk)
             | entities.write_history(disk)
             | entities.runs.merge(at_leisure, disk);
@@ -199,23 +200,9 @@ impl Store {
 
     /// Its runs get ids above this one. No two starts may use the same.
     pub fn number_runs_above(&mut self, id: u64) {
-        self.entities.runs.new.last_id = id;
-    }
-
-    /// From now on it writes what keeps its next start short (G45, G47).
-    pub fn prepare_starts(&mut self) {
-        self.entities.runs.prepare_starts();
-    }
-
-    /// The next memo for its next start. Nothing is lost if it is not written (G47).
-    pub fn poll_memo(&mut self) -> Option<Vec<u8>> {
-        self.entities.runs.memos.poll()
-    }
-
-    /// Whether there is one.
-    #[must_use]
-    pub fn has_memo(&self) -> bool {
-        self.entities.runs.memos.has_sealed()
+        let runs = &mut self.entities.runs;
+        assert!(id >= runs.new.last_id, "G44: the ids of runs fall from {} to {id}", runs.new.last_id);
+        runs.new.last_id = id;
     }
 
     /// Where the first record lies that it still wants of its log of runs (G16).
@@ -243,7 +230,7 @@ impl Store {
     /// Whether it may do more at leisure.
     #[must_use]
     pub fn has_leisure_work(&self) -> bool {
-        self.entities.runs.is_merging() || self.entities.runs.is_charting()
+        self.entities.runs.compaction.is_merging()
     }
 
     /// Whether its entities have turned to runs.
@@ -258,7 +245,7 @@ impl Store {
         let changed: u64 = if self.has_runs() { self.entities.changed_records().into() } else { 0 };
         changed * self.row_bytes as u64
             + self.entities.overflow.bytes.min(changed * self.state_bytes_max as u64)
-            + self.entities.runs.unwritten().1
+            + self.entities.runs.changes.unwritten_bytes()
             + self.entities.runs.history.unwritten_bytes()
     }
 
@@ -291,7 +278,8 @@ impl Store {
     /// Whether that is still under way.
     #[must_use]
     pub fn is_purging(&self) -> bool {
-        self.entities.runs.purging() != (false, false)
+        let compaction = &self.entities.runs.compaction;
+        compaction.is_purge_due || compaction.is_merging_all()
     }
 
     /// Whether no further slot may begin: for want of room (G4), or because the next checkpoint is due and the disk
@@ -332,20 +320,18 @@ impl Store {
 
     /// What it has on its disk.
     pub(crate) fn counts(&self) -> StorageCounts {
-        let (counts, runs) = (self.entities.cache.counts, &self.entities.runs);
+        let counts = self.entities.cache.counts;
+        let runs = &self.entities.runs;
         StorageCounts {
             cached: self.entities.records().into(),
             loads: counts.loads,
             page_reads: counts.pages_read,
             history_rows: runs.history.appended,
-            sorted_elsewhere: runs.history.sorted_elsewhere,
             runs: runs.all().len() as u64,
             spills: counts.spills,
-            merges: runs.merged[0],
-            full_merges: runs.merged[1],
-            is_merging: runs.is_merging(),
-            atlases: (runs.now().stored().count() - runs.all().len()) as u64,
-            is_late: runs.is_late(),
+            merges: runs.compaction.ended,
+            full_merges: runs.compaction.ended_full,
+            is_merging: runs.compaction.is_merging(),
             summary_bytes: runs.summary_bytes(),
             ..StorageCounts::default()
         }

@@ -78,6 +78,7 @@ impl Store {
 
     /// One step of a pass over clean records, summaries and tables. False when the pass is over.
     pub(crate) fn scrub(&mut self, is_table_intact: impl Fn(usize) -> Option<bool>) -> bool {
+        let runs = &self.entities.runs;
         let (is_intact, next): (bool, Option<Cursor>) = match self.scrub {
             Cursor::Record(from) if self.entities.cache.is_on && from < self.entities.fresh_records() => {
                 let to: u32 = self.entities.fresh_records().min(from + 4 * CHECKPOINT_STEP_ENTITIES);
@@ -85,14 +86,14 @@ impl Store {
                 (true, Some(Cursor::Record(to)))
             }
             Cursor::Record(_) => (true, Some(Cursor::Summary(0, 0))),
-            Cursor::Summary(at, piece) => match self.entities.runs.now().stored().nth(at) {
-                Some(run) if piece < run.checked_pieces() => {
+            Cursor::Summary(at, piece) => match runs.all().get(at) {
+                Some(run) if piece < run.pieces() => {
                     (run.is_intact(piece), Some(Cursor::Summary(at, piece + 1)))
                 }
                 Some(_) => (true, Some(Cursor::Summary(at + 1, 0))),
                 None => (true, Some(Cursor::Section(0))),
             },
-            Cursor::Section(section) => match self.entities.runs.is_section_intact(section) {
+            Cursor::Section(section) => match runs.history.is_section_intact(section, runs.now()) {
                 Some(is_intact) => (is_intact, Some(Cursor::Section(section + 1))),
                 None => (true, Some(Cursor::Table(0))),
             },

@@ -13,14 +13,10 @@ pub(super) fn warm_up(entities: &mut Entities, mut read_all: impl FnMut(&[Place]
     let newest = entities.runs.now().newest_within(limit(entities));
     for hashes in newest.wide_ranges() {
         let mut range = newest.read(hashes);
-        while !range.is_whole() {
-            let (numbers, places): (Vec<usize>, Vec<Place>) =
-                core::iter::from_fn(|| range.poll_wanted()).unzip();
-            let Some(all_blocks) = read_all(&places) else { return };
-            if numbers.into_iter().zip(all_blocks).any(|(number, blocks)| range.fill(number, blocks).is_err())
-            {
-                return;
-            }
+        let (numbers, places): (Vec<usize>, Vec<Place>) = core::iter::from_fn(|| range.poll_wanted()).unzip();
+        let Some(all_blocks) = read_all(&places) else { return };
+        if numbers.into_iter().zip(all_blocks).any(|(number, blocks)| range.fill(number, blocks).is_err()) {
+            return;
         }
         range.rows().into_iter().for_each(|(_, row)| entities.install_early(row));
     }

@@ -3,8 +3,6 @@
 //! A shard is a home and a slice for its own stripes, too. A message to itself takes the same way as any other, and
 //! arrives at once.
 
-use alloc::boxed::Box;
-
 use assize_wire::ShardId;
 
 use super::Shard;
@@ -27,8 +25,6 @@ impl Shard {
                 self.home.take_return(from, &rows.open(), &mut self.window, &mut self.store.entities);
                 self.outbox.buffers.give_rows(rows);
             }
-            Exchange::Unsorted(rows) => self.send(from, Exchange::Sorted(Box::new(rows.sort()))),
-            Exchange::Sorted(rows) => self.store.entities.runs.history.take_sorted(*rows),
             Exchange::Ask(ask) => self.slice.take_ask(from, ask),
             Exchange::Endings(endings) => self.slice.take_endings(from, endings),
             Exchange::Verdict(verdict) => self.own.take_verdict(from, *verdict),

@@ -19,7 +19,6 @@ use crate::arbiter::{
     Spares, shards_in,
 };
 use crate::exchange::Exchange;
-use crate::lsm::runs::StripeKeys;
 use crate::rehearsal::Rehearsal;
 use crate::warden::{Ask, Preparing, Settled, Sought};
 use crate::work::Work;
@@ -152,10 +151,8 @@ impl Shard {
         let count = manifest.stripe_of(self.rules.shard).expect(HAS_STRIPE).events;
         let bytes = (**work.stripe.as_ref().expect(HAS_STRIPE)).as_ref();
         let sought = Sought::Events(ChosenStripe::contents_of(bytes, count).events);
-        let keys = StripeKeys::of(work.ordered.hash, self.rules.shard);
-        self.warden.expect_none_below(self.store.entities.runs.lowest_live(keys));
         let step = self.warden.prepare((manifest.slot, manifest.time), sought, count, &mut self.store.disk);
-        if !self.note_preparing(step, keys) {
+        if !self.note_preparing(step) {
             return false;
         }
         self.warden.marks = (self.logic.engine() >= EngineVersion::V8).then_some(self.rules.shard);
@@ -173,22 +170,19 @@ impl Shard {
         let manifest = &self.window.examining().ordered.manifest;
         let questions = &self.slice.ask_of(asker).expect("it has come").questions;
         let sought = Sought::Asked(questions);
-        let keys = StripeKeys::of(self.window.examining().ordered.hash, asker);
-        self.warden.expect_none_below(self.store.entities.runs.lowest_live(keys));
         let step = self.warden.prepare(
             (manifest.slot, manifest.time),
             sought,
             questions.len() as u32,
             &mut self.store.disk,
         );
-        self.note_preparing(step, keys)
+        self.note_preparing(step)
     }
 
     /// Waits if the Warden has to. True if it is ready.
-    fn note_preparing(&mut self, step: Preparing, keys: StripeKeys) -> bool {
+    fn note_preparing(&mut self, step: Preparing) -> bool {
         match step {
-            Preparing::Ready => self.store.entities.runs.memos.add_stripe(keys, self.warden.lowest_live()),
-            Preparing::Moved => {}
+            Preparing::Ready | Preparing::Moved => {}
             Preparing::WaitsForKeys => self.wait_for(Wait::Keys),
             Preparing::Waits => self.wait_for(Wait::Other),
         }

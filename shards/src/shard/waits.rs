@@ -3,17 +3,11 @@
 //! Whoever drives a shard with less than [`crate::Budget::ALL`] calls [`Shard::tend`] while that has something to do,
 //! carries out the reads and writes, and tells of each durable record of keys.
 
-use alloc::boxed::Box;
-use alloc::sync::Arc;
-
 use assize_wire::stripe::Stripe;
 use assize_wire::{EngineVersion, ShardId, Slot};
 
 use super::Shard;
-use super::sorters::Load;
 use crate::arbiter::ChosenStripe;
-use crate::exchange::Exchange;
-use crate::late::LateIndex;
 use crate::lsm::disk::{Damage, DiskRead, Place};
 use crate::warden::{KeysAt, TablePiece};
 use crate::{Name, StorageCounts};
@@ -65,18 +59,6 @@ impl Shard {
         self.wake();
     }
 
-    /// Its late index has been read, or a summary could not be (G46).
-    pub fn handle_late_index(&mut self, index: Result<Arc<LateIndex>, Damage>) {
-        let Some(index) = self.store.disk.unless_damaged(index) else { return };
-        let index = Arc::into_inner(index).expect("only its shard gets it");
-        if self.warden.complete_tables(index.tables, &mut self.store.disk) {
-            self.store.entities.runs.complete(&index.runs, index.filter);
-            self.wake();
-        } else {
-            self.store.disk.damage.get_or_insert(index.unreadable.map_or(Damage::Summary, Damage::Disk));
-        }
-    }
-
     /// A record of its keys is durable. They may turn cold (G5).
     pub fn handle_keys_stored(&mut self, record: KeysAt) {
         self.warden.handle_stored(record);
@@ -123,10 +105,8 @@ impl Shard {
         }
         any |= self.store.serve_scans(&self.logic);
         any |= self.timers.walk(&mut self.store, &self.rules);
-        any |= self.send_unsorted();
         any |= (may_evict && self.store.entities.evict(|at, name, hash| self.timers.release(at, name, hash)))
             | self.store.make_room(at_leisure);
-        any |= self.store.entities.runs.chart(at_leisure, self.warden.tables(), &mut self.store.disk);
         any |= self.begin_loads();
         // A loan that came back may have removed an entity. That makes room without any chore.
         any |= self.waits == Some(Wait::Room) && !self.store.must_wait(self.timers.has_seen_all());
@@ -134,15 +114,6 @@ impl Shard {
             self.wake();
         }
         any
-    }
-
-    /// Sends rows of history to the shard that sorts them (G37). True if there were any.
-    fn send_unsorted(&mut self) -> bool {
-        let load = Load { chosen: self.window.events_chosen, hosted: self.counters.events_hosted };
-        let sorter = || self.sorters.choose(load, self.rules.routing.shards);
-        let Some((to, rows)) = self.store.entities.runs.poll_unsorted(sorter) else { return false };
-        self.send(to, Exchange::Unsorted(Box::new(rows)));
-        true
     }
 
     /// Whether it has runs or cold keys.
@@ -237,8 +208,8 @@ impl Shard {
         // A checkpoint of an earlier slot must be one that the version before reads.
         self.may_spill |=
             !self.may_spill && self.taking.is_none() && self.logic.engine() >= EngineVersion::V7;
-        let tags_pages = &mut self.store.entities.runs.new.tags_pages;
-        *tags_pages = *tags_pages || self.taking.is_none() && self.logic.engine() >= EngineVersion::V9;
+        self.store.entities.runs.new.is_for_version_9 &=
+            self.taking.is_some() || self.logic.engine() < EngineVersion::V10;
         if self.may_spill
             && self.store.entities.outgrow()
             && self.own.examining.is_none()

@@ -49,7 +49,7 @@ impl ColdTimers {
         let runs = &mut store.entities.runs;
         // A new version of a domain may give a timer to what was history so far. The walk finds it only in a run.
         let awaited_batches = runs.history.write_soon(tags);
-        let may_find = runs.has_any(tags) || !runs.history.has_landed(awaited_batches);
+        let may_find = runs.now().has_any(tags) || !runs.history.has_landed(awaited_batches);
         *self = ColdTimers {
             earliest_max: store.budget.entities.max(2) as usize,
             walk: may_find.then_some(Walk { next: 0, reading: None, is_first: true }),

@@ -4,10 +4,9 @@
 //! Invariant: the keys `live .. first` are in tables, and in durable records.
 
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::array;
-use core::ops::{Range, RangeInclusive};
+use core::ops::Range;
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
@@ -20,21 +19,18 @@ use super::records::{KeysAt, Reader, Records};
 use super::table::Table;
 use crate::grain::Grain;
 use crate::lsm::disk::Disk;
-use crate::lsm::runs::{KeyTables, Member, Run};
 use crate::pieces;
 use crate::prefetch::{AHEAD, BURST, prefetch_stream};
 
 /// What a Warden knows of keys outside its ring.
 pub(super) struct Cold {
-    hasher: KeyHasher,
+    seed: u64,
     grain: Grain,
     /// The oldest first. The last one may still take keys.
     pub(super) tables: VecDeque<Table>,
     /// The next one, while its memory is cleared.
     spare: Option<Table>,
     pub(super) filter: super::filter::Filter,
-    /// Each bare table is a member of one of these. There are none once the late index has come (G46).
-    pub(super) atlases: Vec<Arc<Run>>,
     pub(super) records: Records,
     /// Every live key below this number is in a durable record.
     pub(super) stored: u64,
@@ -70,98 +66,27 @@ impl StoredTable {
             (0..pieces).all(|number| read(number).is_some_and(|piece| table.restore(&piece, pieces)));
         is_whole.then_some(StoredTable(table))
     }
-
-    /// The same without its buckets, which are nearly all of it.
-    pub fn read_bare(pieces: usize, read: impl FnMut(usize) -> Option<Vec<u8>>) -> Option<StoredTable> {
-        Table::restore_bare(pieces, read).map(StoredTable)
-    }
-
-    pub(crate) fn is_in(&self, atlas: &Run) -> bool {
-        atlas.members.contains(&self.0.member())
-    }
-}
-
-/// A bare table whose pieces cannot be read is made anew from its keys (G20).
-pub struct TableMaker {
-    bare: Table,
-    hasher: KeyHasher,
-    /// The keys below this number had expired at the checkpoint.
-    live: u64,
-}
-
-impl TableMaker {
-    /// Whether this is the whole table.
-    #[must_use]
-    pub fn accepts(&self, whole: &StoredTable) -> bool {
-        whole.0.member() == self.bare.member()
-    }
-
-    /// `read` gives the keys from a number to the end of their record, and at least one.
-    ///
-    /// # Errors
-    /// What `read` says.
-    pub fn make<E>(&self, mut read: impl FnMut(u64) -> Result<Vec<u8>, E>) -> Result<StoredTable, E> {
-        let mut table = self.bare.emptied();
-        let mut numbers = self.bare.shape.first.max(self.live)..self.bare.shape.next;
-        while !numbers.is_empty() {
-            for (key, number) in read(numbers.start)?.as_chunks().0.iter().zip(&mut numbers) {
-                let entry = Entry::from_bytes(key);
-                table.insert(self.hasher.hash(entry.key()), number, entry.time());
-            }
-        }
-        Ok(StoredTable(table))
-    }
-}
-
-/// Unlike the ring's hash this is the same in every program, because tables are stored.
-#[derive(Clone, Copy)]
-struct KeyHasher {
-    seed: u64,
-    mask: u64,
-}
-
-impl KeyHasher {
-    #[inline]
-    fn hash(self, key: EventKey) -> u64 {
-        hash_of_body(&key.0.to_le_bytes(), self.seed) & self.mask
-    }
-}
-
-impl KeyTables for Cold {
-    fn stored(&self) -> Vec<(Member, u64)> {
-        let stored = self.tables.iter().filter(|table| !table.is_unwritten());
-        stored.map(|table| (table.member(), table.shape.next - table.shape.first)).collect()
-    }
-
-    fn slots(&self, member: &Member, tops: RangeInclusive<u32>, take: &mut dyn FnMut(u32)) {
-        // One that has expired meanwhile has no key that anybody seeks.
-        if let Some(table) = self.tables.iter().find(|table| table.member() == *member) {
-            table.slots(tops, take);
-        }
-    }
 }
 
 impl Cold {
     pub(super) fn new(seed: u64, grain: Grain) -> Cold {
-        let (tables, filter, atlases, records, oldest) = Default::default();
-        let hasher = KeyHasher { seed, mask: grain.hash_mask };
         Cold {
-            hasher,
+            seed,
             grain,
-            tables,
+            tables: VecDeque::new(),
             spare: None,
-            filter,
-            atlases,
-            records,
+            filter: super::filter::Filter::default(),
+            records: Records::default(),
             stored: 0,
             written: 0..0,
-            oldest,
+            oldest: Reader::default(),
         }
     }
 
+    /// Unlike the ring's hash this is the same in every program, because tables are stored.
     #[inline]
     pub(super) fn hash(&self, key: EventKey) -> u64 {
-        self.hasher.hash(key)
+        hash_of_body(&key.0.to_le_bytes(), self.seed) & self.grain.hash_mask
     }
 }
 
@@ -243,7 +168,7 @@ impl Warden {
         for hash in keys.map(|key| self.hash(key)) {
             self.index.prefetch(hash);
         }
-        if let Some(table) = self.cold.tables.back().filter(|table| end > self.live && !table.is_bare) {
+        if let Some(table) = self.cold.tables.back().filter(|_| end > self.live) {
             for hash in keys.map(|key| self.cold.hash(key)) {
                 table.prefetch(hash);
             }
@@ -352,42 +277,12 @@ impl Warden {
         table.is_some_and(|table| table.piece_checks.get(piece) == Some(&pieces::check_of(payload)))
     }
 
-    /// Takes up a stored table, if it has the next key of the checkpoint. Returns a maker if it takes up a bare one.
-    pub(crate) fn restore_table(&mut self, StoredTable(table): StoredTable) -> Option<TableMaker> {
-        if !(table.shape.first..table.shape.next).contains(&self.next) {
-            return None;
+    /// Takes up a stored table, if it has the next key of the checkpoint.
+    pub(crate) fn restore_table(&mut self, StoredTable(table): StoredTable) {
+        if (table.shape.first..table.shape.next).contains(&self.next) {
+            self.skip_to(table.shape.next);
+            self.cold.tables.push_back(table);
         }
-        let maker =
-            TableMaker { bare: Table::of_shape(table.shape), hasher: self.cold.hasher, live: self.live };
-        let is_bare = table.is_bare;
-        self.skip_to(table.shape.next);
-        self.cold.tables.push_back(table);
-        is_bare.then_some(maker)
-    }
-
-    /// Its tables, for whoever writes their atlases.
-    pub(crate) fn tables(&self) -> &dyn KeyTables {
-        &self.cold
-    }
-
-    /// It has taken up all its tables, and these atlases have the bare ones.
-    pub(crate) fn await_tables<'a>(&mut self, atlases: impl Iterator<Item = &'a Arc<Run>>) {
-        let bare = || self.cold.tables.iter().filter(|table| table.is_bare);
-        let helps = |atlas: &&Arc<Run>| bare().any(|table| atlas.members.contains(&table.member()));
-        self.cold.atlases = atlases.filter(helps).cloned().collect();
-    }
-
-    /// The late index has brought these tables. False if one stays bare.
-    pub(crate) fn complete_tables(&mut self, mut whole: Vec<StoredTable>, disk: &mut Disk) -> bool {
-        for table in self.cold.tables.iter_mut().filter(|table| table.is_bare) {
-            let Some(at) = whole.iter().position(|whole| whole.0.member() == table.member()) else {
-                return false;
-            };
-            *table = whole.swap_remove(at).0;
-        }
-        self.cold.atlases.clear();
-        self.recall.begin_again(disk);
-        true
     }
 
     /// Takes up the next keys of a checkpoint as cold ones.
@@ -398,7 +293,7 @@ impl Warden {
             for (hash, key) in hashes.iter_mut().zip(keys) {
                 *hash = self.cold.hash(Entry::from_bytes(key).key());
             }
-            if let Some(table) = self.cold.tables.back().filter(|table| !table.is_bare) {
+            if let Some(table) = self.cold.tables.back() {
                 table.fetch(&hashes[..keys.len()]);
             }
             for ((number, key), hash) in (from..).zip(keys).zip(&hashes) {

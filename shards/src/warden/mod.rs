@@ -20,7 +20,6 @@
 //! * `next - live <= capacity`: a live entry is never evicted;
 //! * a key has at most one index slot, and it points to the key's newest entry.
 
-mod bare;
 mod checks;
 mod cold;
 mod entry;
@@ -47,7 +46,7 @@ use assize_wire::{EventKey, ShardId, Slot, StreamTime};
 
 use checks::{Check, KeySum};
 use cold::Cold;
-pub use cold::{StoredTable, TableMaker, TablePiece};
+pub use cold::{StoredTable, TablePiece};
 pub(crate) use entry::Entry;
 pub use entry::First;
 use entry::{ENTRY_WORDS, RESPONSE_WORD, TIME_WORD};

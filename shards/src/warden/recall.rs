@@ -1,6 +1,6 @@
 //! What comes before a stripe is examined, where keys may be cold (G5, G7):
 //! 1. The ring gets room for all its keys. So none turns cold until the stripe is examined.
-//! 2. Its keys are looked up in the tables, and in the atlases of the bare ones.
+//! 2. Its keys are looked up in the tables.
 //! 3. The records that may have them are read, and what is found is kept until the stripe has run.
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -12,7 +12,6 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SAVED_KEY_BYTES;
 use assize_wire::{EventKey, Slot, StreamTime};
 
-use super::bare::AtlasReads;
 use super::cold::Cold;
 use super::entry::Entry;
 use super::filter::Filter;
@@ -36,9 +35,6 @@ pub(super) struct Held {
 pub(super) struct Recall {
     /// Bytes of its events, or questions, that were looked up.
     probed: usize,
-    /// A memo says that none of its keys is live under a lower number (G47).
-    lowest_live: u64,
-    atlas_reads: AtlasReads,
     candidates: Candidates,
     reading: VecDeque<(Ticket, KeysAt, Vec<EventKey>)>,
     found: Held,
@@ -46,16 +42,6 @@ pub(super) struct Recall {
 
 /// Which keys each record may have.
 type Candidates = BTreeMap<KeysAt, Vec<EventKey>>;
-
-impl Recall {
-    /// The bare tables are whole now, so the keys are looked up there once more. What was found stays.
-    pub(super) fn begin_again(&mut self, disk: &mut Disk) {
-        if !self.atlas_reads.is_done() {
-            self.atlas_reads.give_up(disk);
-            self.probed = 0;
-        }
-    }
-}
 
 /// Where the keys of the next stripe are.
 #[derive(Clone, Copy)]
@@ -131,17 +117,6 @@ impl Warden {
         Preparing::Ready
     }
 
-    /// None of the keys of the next stripe is live under a lower number.
-    pub(crate) fn expect_none_below(&mut self, lowest_live: u64) {
-        self.recall.lowest_live = lowest_live;
-    }
-
-    /// Such a number for the stripe that was prepared last.
-    pub(crate) fn lowest_live(&self) -> u64 {
-        let cold = self.held.back().and_then(|held| held.entries.keys().next());
-        cold.copied().filter(|_| !canary::armed(Canary::ColdKeyForgotten)).unwrap_or(self.first)
-    }
-
     /// The oldest stripe that was prepared has run.
     pub(crate) fn release(&mut self) {
         self.held.pop_front();
@@ -183,12 +158,6 @@ impl Warden {
                 return Preparing::Moved;
             }
         }
-        if !self.recall.atlas_reads.is_done() {
-            let Recall { atlas_reads, candidates, .. } = &mut self.recall;
-            let found = |key, numbers| add_candidate(candidates, key, numbers, self.live, &self.cold.records);
-            let has_come = atlas_reads.step(&self.cold.tables, disk, found);
-            return if has_come { Preparing::Moved } else { Preparing::Waits };
-        }
         self.begin_reads(disk);
         let Recall { reading, found, .. } = &mut self.recall;
         let Some((ticket, record, keys)) = reading.front_mut() else { return Preparing::Ready };
@@ -228,19 +197,11 @@ impl Warden {
         while keys.len() < PROBED_TOGETHER && probed < events.len() {
             keys.extend(events.next(&mut probed).map(|key| (key, self.cold.hash(key))));
         }
-        let Cold { tables, filter, atlases, records, .. } = &mut self.cold;
-        let Recall { lowest_live, atlas_reads, candidates, .. } = &mut self.recall;
-        if atlases.is_empty() {
-            filter.grow(tables, FILTERED_BUCKETS * keys.len().max(1), 2 * size_of_val(&self.ring[..]) as u64);
-        }
-        for atlas in atlases.iter() {
-            let mut asked = tables.iter().filter(|table| table.is_bare && table.shape.next > *lowest_live);
-            if asked.any(|table| atlas.members.contains(&table.member())) {
-                keys.iter().for_each(|(key, hash)| atlas_reads.add(*key, *hash, atlas));
-            }
-        }
+        let Cold { tables, filter, records, .. } = &mut self.cold;
+        let candidates = &mut self.recall.candidates;
+        filter.grow(tables, FILTERED_BUCKETS * keys.len().max(1), 2 * size_of_val(&self.ring[..]) as u64);
         let covered: usize = filter.covered(tables);
-        for (at, table) in tables.iter().enumerate().rev().filter(|(_, table)| !table.is_bare) {
+        for (at, table) in tables.iter().enumerate().rev() {
             if at + 1 == covered {
                 keep_likely(&mut keys, filter);
             }

@@ -5,13 +5,12 @@
 //! (`pieces.rs`): the [`Shape`], the first and the last time of each group, and the buckets.
 
 use alloc::vec::Vec;
-use core::ops::{Range, RangeInclusive};
+use core::ops::Range;
 
 use assize_wire::StreamTime;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use crate::index::Bucket;
-use crate::lsm::runs::Member;
 use crate::pieces;
 use crate::prefetch::{fetch_all, prefetch};
 
@@ -25,8 +24,6 @@ pub(super) struct Table {
     buckets: Vec<Bucket>,
     /// Of the pieces that it was sealed with. None while it takes keys.
     pub(super) piece_checks: Vec<u64>,
-    /// Memory lacks its buckets and those checks (G46).
-    pub(super) is_bare: bool,
 }
 
 #[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable)]
@@ -59,7 +56,7 @@ impl Table {
 
     /// Whether it takes the key with this number.
     pub(super) fn takes(&self, number: u64) -> bool {
-        self.piece_checks.is_empty() && !self.is_bare && number < self.shape.first + self.shape.keys
+        self.piece_checks.is_empty() && number < self.shape.first + self.shape.keys
     }
 
     #[inline]
@@ -115,30 +112,6 @@ impl Table {
         }
     }
 
-    /// The same for one slot that an atlas has of it.
-    #[inline]
-    pub(super) fn numbers_in_slot(&self, slot: u32, hash: u64) -> Option<Range<u64>> {
-        let mask = self.group_mask();
-        (slot & !mask == self.tag(hash)).then(|| self.numbers_of((slot & mask) as usize))
-    }
-
-    /// Tells `take` the slot of each key whose hash has such top 32 bits, and some others.
-    pub(super) fn slots(&self, tops: RangeInclusive<u32>, take: &mut dyn FnMut(u32)) {
-        let [first, last] = [tops.start(), tops.end()].map(|top| self.home(u64::from(*top) << 32));
-        for at in first..first + self.buckets.len() {
-            let Bucket([slots @ .., passed]) = &self.buckets[at % self.buckets.len()];
-            slots.iter().filter(|slot| **slot != 0).for_each(|slot| take(*slot));
-            if at >= last && *passed == 0 {
-                return;
-            }
-        }
-    }
-
-    /// How an atlas names it.
-    pub(super) fn member(&self) -> Member {
-        Member(zerocopy::transmute!(self.shape))
-    }
-
     /// The first group whose last key has not expired: its numbers, and whether its first key has.
     pub(super) fn first_live(&self, is_expired: impl Fn(StreamTime) -> bool) -> Option<(Range<u64>, bool)> {
         let group: usize = self.times.partition_point(|[_, last]| is_expired(StreamTime(*last)));
@@ -159,31 +132,7 @@ impl Table {
 
     /// Whether some of its pieces were not given out to be written.
     pub(super) fn is_unwritten(&self) -> bool {
-        !self.is_bare && self.piece_checks.len() < self.pieces()
-    }
-
-    /// A stored table of so many pieces, without its buckets. `read` gives a piece.
-    pub(super) fn restore_bare(
-        pieces: usize,
-        mut read: impl FnMut(usize) -> Option<Vec<u8>>,
-    ) -> Option<Table> {
-        let mut table = Table { is_bare: true, ..Table::default() };
-        table.take_shape(&read(0)?, pieces).then_some(())?;
-        let mut read = |number: usize| Ok::<_, ()>((number < pieces).then(|| read(number)).flatten());
-        pieces::read_array(table.times.as_mut_bytes(), size_of::<Shape>(), &mut read).ok()?.then_some(table)
-    }
-
-    /// One that has nothing but this shape.
-    pub(super) fn of_shape(shape: Shape) -> Table {
-        Table { shape, is_bare: true, ..Table::default() }
-    }
-
-    /// An empty table of the same shape, whose memory is cleared.
-    pub(super) fn emptied(&self) -> Table {
-        let mut table = Table::new(self.shape.keys, self.shape.group_keys as u32);
-        table.shape.first = self.shape.first;
-        table.clear(self.shape.keys + BUCKET_KEYS);
-        table
+        self.piece_checks.len() < self.pieces()
     }
 
     fn take_shape(&mut self, piece: &[u8], pieces: usize) -> bool {

@@ -114,7 +114,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         seeds.push(input(3, &[&bytes_of(&[0x1_0000, 2]), &zeros, &table]));
     }
     // A run of history has no filter, but where each of 2,048 sections begins, and the fingerprint of each row.
-    // Its guide follows the shape, and its folio takes a second record.
+    // Under version 9 it has an extra page, which takes a second record and is listed behind the shape.
     let summary = [&bytes_of(&[1, 51, 2, 2, 0, 0, 0, 0, 0, 5])[..], &[0; 4], &bytes_of(&[5, 9, 0])].concat();
     let starts: Vec<u8> = (0..=2048).flat_map(|section: u32| section.min(1).to_le_bytes()).collect();
     seeds.push(input(2, &[&[2, 53], &bytes_of(&[7]), &[51, 0], &item, &[0, 0], &summary, &starts, &[0; 5]]));

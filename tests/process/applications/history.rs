@@ -14,7 +14,7 @@ use crate::memory::metric;
 use crate::site::{Settings, Site, built, run_in, text};
 
 /// Sends the transfers with these numbers. The program then compares all statements with their count.
-pub(super) fn transfers(sites: &[Site], after: u32, count: u32) -> Child {
+fn transfers(sites: &[Site], after: u32, count: u32) -> Child {
     let to = Vec::from_iter(sites.iter().map(Site::address)).join(",");
     let words = format!(
         "drive transfers --to {to} --size 20 --books 2 --terminals 500 --after {after} --count {count}"
@@ -22,11 +22,11 @@ pub(super) fn transfers(sites: &[Site], after: u32, count: u32) -> Child {
     run_in(None, &built("examples/applications")).args(words.split(' ')).spawn().unwrap()
 }
 
-pub(super) fn succeeds(mut load: Child) {
+fn succeeds(mut load: Child) {
     assert!(load.wait().unwrap().success());
 }
 
-pub(super) fn listed(engine: &Engine, kind: &str) -> usize {
+fn listed(engine: &Engine, kind: &str) -> usize {
     crate::ctl::ctl_json(&["list", "ledger", "--kind", kind, "--http", &engine.http()], 0).len()
 }
 

@@ -16,7 +16,6 @@
 //! | `books.rs` | declined transfers by HTTP and in imports, and long chains |
 //! | `audit.rs`, `bookkeeper.rs` | the ledger under kills, beside its rules in plain code |
 //! | `history.rs` | the ledger's history on replicas with different memory, and shards that share memory |
-//! | `late.rs` | the same on replicas that start without the index of their old history |
 //! | `resharding.rs` | a restore to another number of shards |
 //! | `undo.rs` | an undo across a switch that sweeps |
 
@@ -27,7 +26,6 @@ mod cores;
 mod history;
 mod invoices;
 mod joining;
-mod late;
 mod pages;
 mod queries;
 mod reach;

@@ -25,8 +25,7 @@ use seen::Seen;
 /// it is logged, unless its logic is switched in between. RDMA needs a device, so `tests/lab/rdma.py` moves its series.
 /// A sweep has series only while it is under way, and `applications/sweeps.rs` looks at those.
 /// No built-in domain has history, so `applications/history.rs` counts the ledger's.
-/// Nor does an index come late without it. `applications/late.rs` waits for one, and `bench/run ages` holds one back.
-const NOT_MOVED: [&str; 9] = [
+const NOT_MOVED: [&str; 8] = [
     "assize_sweep_done_percent",
     "assize_sweep_stuck",
     "assize_rdma_failures_total",
@@ -35,7 +34,6 @@ const NOT_MOVED: [&str; 9] = [
     "assize_shard_events_total status=fault",
     "assize_shard_events_total status=invalid",
     "assize_shard_history_rows_total",
-    "assize_shard_index_late",
 ];
 
 #[test]

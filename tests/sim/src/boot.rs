@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use assize_node::boot::{InTurn, LateLoad, SlotReader, begin_incarnation};
+use assize_node::boot::{SlotReader, begin_incarnation};
 use assize_node::{CoreMessage, ReplayedSlot, ToControl};
 use assize_wal::recovery::{Corrected, RecoveredSlot, RecoveryError};
 use assize_wal::superblock::{SuperblockStore, find};
@@ -21,9 +21,6 @@ use crate::shape::{build_core, program_of};
 pub(crate) struct Boot {
     pub(crate) slots: VecDeque<ReplayedSlot>,
     pub(crate) published: u64,
-    /// The indexes that are still to be read, and for how many runs of a core the next one waits (G46).
-    pub(crate) late_loads: Vec<LateLoad>,
-    late_for: u64,
 }
 
 impl Replica {
@@ -89,16 +86,11 @@ impl Replica {
             || !recovered.frozen.is_empty();
         let found = (!rebuilds).then(|| LeftCheckpoint::of(&self.shape, &mut self.disk.device, &recovered));
         self.found = found;
-        self.boot = Boot { slots, published, late_loads: Vec::new(), late_for: self.draw_lateness() };
+        self.boot = Boot { slots, published };
         let cores = self.shape.cores();
         let device = &mut self.disk.device;
-        let build =
-            |core| build_core(&self.shape, core, &recovered, &superblock, device, &mut self.boot.late_loads);
+        let build = |core| build_core(&self.shape, core, &recovered, &superblock, device);
         self.cores = (0..cores).map(build).collect();
-        for load in &self.boot.late_loads {
-            self.stored_before.bare_runs += load.bare_runs() as u64;
-            self.stored_before.bare_tables += load.bare_tables() as u64;
-        }
         self.modules = Shell::new(program_of(&self.shape, &recovered).0);
         let guard =
             assize_node::LeapGuard { leap_ns: self.shape.clock_skew_ns, hold_ns: self.shape.leap_hold_ns };
@@ -135,16 +127,6 @@ impl Replica {
             self.seen.digests_compared += next.digests.len() as u64;
             to_control.extend(self.boot.slots.pop_front().map(ToControl::Replay).map(CoreMessage::Control));
         }
-    }
-
-    /// A core runs. The next late index may be due, and is read from the disk as that is by now.
-    pub(crate) fn load_late(&mut self) {
-        self.boot.late_for = self.boot.late_for.saturating_sub(1);
-        let is_due = self.boot.late_for == 0 && !self.withholds_late_index;
-        let Some(load) = self.boot.late_loads.pop_if(|_| is_due) else { return };
-        let message = load.run(&mut InTurn(&mut self.disk.device));
-        let owner = self.shape.layout().owner(load.shard());
-        self.channels[self.cores.len()][usize::from(owner.0)].push_back(message);
     }
 
     fn replayed(&mut self, slot: &RecoveredSlot, reader: &mut SlotReader) -> ReplayedSlot {

@@ -164,7 +164,9 @@ fn entities_of(shape: &Shape, device: &mut MemoryDevice, part: &RecoveredPart) -
         part.entities.iter().map(|location| read(shape, device, *location).payload().to_vec()).collect();
     // Pages are read without their summaries, so that a wrong summary hides nothing from the checker.
     let mut rows: BTreeMap<Vec<u8>, Option<Vec<u8>>> = BTreeMap::new();
-    for location in part.runs.iter().flat_map(|run| run.locations().take(run.listed.page_records as usize)) {
+    for location in
+        part.runs.iter().flat_map(|run| run.records.iter().copied().take(run.listed.page_records as usize))
+    {
         for page in read(shape, device, location).payload().chunks(BLOCK_BYTES) {
             let mut rest: &[u8] = &page[2..][..u16::from_le_bytes([page[0], page[1]]).into()];
             while let Some(length) = rest.get(ENTITY_HEAD_BYTES - 1).copied() {

@@ -35,7 +35,6 @@ pub fn draw(random: &mut Random, stripe_events: u32, hash_mask: u64) -> Budget {
             checkpoint_work: among(&[500, u32::MAX, u32::MAX]),
             whole_entities: among(&[4, u32::MAX, u32::MAX]),
             history_bytes: among(&[1, 200, 3000, u32::MAX]).into(),
-            atlas_entries: among(&[1, 4, 12, 40, u32::MAX]).into(),
             hot_keys: among(&[8, 20, u32::MAX, u32::MAX]),
             hash_mask,
         },
@@ -53,17 +52,11 @@ impl Replica {
             let longest: u32 = if self.shape.changes_members { TRANSACTION_RECORDS_MAX } else { 0 };
             let stripe_events = self.shape.stripe_events + longest;
             self.shape.budget = draw(&mut random, stripe_events, hash_mask);
-            if self.shape.starts_late {
-                self.shape.budget = crate::cluster::late::narrowed(self.shape.budget, stripe_events);
+            if self.shape.has_history {
+                self.shape.budget = crate::cluster::history::narrowed(self.shape.budget, stripe_events);
             }
             crate::seeds::trace!("replica {} starts with {:?}", self.shape.replica, self.shape.budget);
         }
-    }
-
-    /// For how many runs of its cores a start lacks its late indexes: from none to far beyond its replay.
-    pub(crate) fn draw_lateness(&self) -> u64 {
-        let mut random = Random(self.budget_seed ^ self.starts << 48);
-        [0, 10, 100, 1000, 3000][random.below(5) as usize]
     }
 
     /// Perhaps spoils what a shard has read. The disk keeps the right bytes, so a start finds them (G3).
@@ -95,21 +88,12 @@ impl Replica {
         let shards = self.cores.iter().flat_map(|core| core.shard_gauges());
         shards.fold(self.stored_before, |sum, shard| {
             let StorageCounts {
-                key_reads,
-                page_reads,
-                history_rows,
-                sorted_elsewhere,
-                spills,
-                merges,
-                full_merges,
-                waits,
-                ..
+                key_reads, page_reads, history_rows, spills, merges, full_merges, waits, ..
             } = shard.storage;
             sum.and(Stored {
                 key_reads,
                 page_reads,
                 history_rows,
-                sorted_elsewhere,
                 spills,
                 merges,
                 full_merges,
@@ -129,8 +113,6 @@ pub struct Stored {
     pub page_reads: u64,
     /// Entities that were created as history.
     pub history_rows: u64,
-    /// Those of them that another shard has sorted.
-    pub sorted_elsewhere: u64,
     /// Spills.
     pub spills: u64,
     /// Merges.
@@ -143,10 +125,6 @@ pub struct Stored {
     pub merges_cut: u64,
     /// Times that a shard gave up, because a read was damaged.
     pub damaged: u64,
-    /// Runs that starts have left bare.
-    pub bare_runs: u64,
-    /// The same of tables of cold keys.
-    pub bare_tables: u64,
 }
 
 impl Stored {
@@ -157,15 +135,12 @@ impl Stored {
             key_reads: self.key_reads + other.key_reads,
             page_reads: self.page_reads + other.page_reads,
             history_rows: self.history_rows + other.history_rows,
-            sorted_elsewhere: self.sorted_elsewhere + other.sorted_elsewhere,
             spills: self.spills + other.spills,
             merges: self.merges + other.merges,
             full_merges: self.full_merges + other.full_merges,
             waits: self.waits + other.waits,
             merges_cut: self.merges_cut + other.merges_cut,
             damaged: self.damaged + other.damaged,
-            bare_runs: self.bare_runs + other.bare_runs,
-            bare_tables: self.bare_tables + other.bare_tables,
         }
     }
 }
@@ -176,23 +151,18 @@ impl fmt::Display for Stored {
             key_reads,
             page_reads,
             history_rows,
-            sorted_elsewhere,
             spills,
             merges,
             full_merges,
             waits,
             merges_cut,
             damaged,
-            bare_runs,
-            bare_tables,
         } = self;
         write!(f, "{key_reads} reads of keys, {page_reads} of entities, {waits} waits for room, ")?;
         write!(
             f,
-            "{history_rows} rows of history, {sorted_elsewhere} of them sorted by other shards, \
-             {spills} spills, {merges} merges, {full_merges} of them full, "
+            "{history_rows} rows of history, {spills} spills, {merges} merges, {full_merges} of them full, "
         )?;
-        write!(f, "{merges_cut} cut by the power, {damaged} damaged reads found, ")?;
-        write!(f, "{bare_runs} bare runs, {bare_tables} bare tables")
+        write!(f, "{merges_cut} cut by the power, {damaged} damaged reads found")
     }
 }

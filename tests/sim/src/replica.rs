@@ -64,8 +64,6 @@ pub struct Seen {
     pub taken_over: u64,
     /// Take-overs in which peers have refused a record more than once.
     pub copies_refused: u64,
-    /// Notices that a peer waits for the late index (G49).
-    pub copies_waited: u64,
     /// Starts from a checkpoint.
     pub from_checkpoint: u64,
     /// Starts in which the power failed while the logs were read.
@@ -210,8 +208,6 @@ pub struct Replica {
     pub(crate) found: Option<LeftCheckpoint>,
     /// Digests are given to replay with a bit flipped.
     pub falsify_digests: bool,
-    /// No late index comes while this is so.
-    pub(crate) withholds_late_index: bool,
     /// What it sends of a checkpoint has a wrong bit.
     pub spoils_parts: bool,
     pub(crate) invariants_every_steps: u64,
@@ -300,7 +296,6 @@ impl Replica {
             lose_one_in: 0,
             found: None,
             falsify_digests: false,
-            withholds_late_index: false,
             spoils_parts: false,
             invariants_every_steps: options.invariants_every_steps,
             whole_events: 1,
@@ -479,7 +474,6 @@ impl Replica {
     /// Lets a core do all it can, or stops it where the engine takes in what has come. Carries out what it asks for.
     pub(crate) fn run_core(&mut self, core: usize) {
         self.touch(core);
-        self.load_late();
         let mut rounds = Budget::new("a core has nothing more to do", 1_000_000);
         self.give_readers_turns(core);
         let mut stretch = Stretch::begin(&self.cores[core]);

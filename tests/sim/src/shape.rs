@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use assize_consensus::DocketConfig;
 use assize_domain::DomainRegistry;
-use assize_node::boot::{InTurn, LateLoad, Started, docket_start, start_shard};
+use assize_node::boot::{docket_start, restore_shard};
 use assize_node::{
     ControlStart, CoordinatorStart, Core, CoreConfig, CoreStart, ElectionTimes, Greeting, Layout, LeaseUse,
     LogicStart, Program, UsherLimits,
@@ -102,8 +102,8 @@ pub struct Shape {
     pub draws_budget: bool,
     /// Whether those budgets cut hashes to four bits, unless each disk draws that.
     pub cuts_hashes: Option<bool>,
-    /// Whether those budgets are all so small that starts leave much bare (G46).
-    pub starts_late: bool,
+    /// Whether those budgets are all so small that most keys turn cold, and history has many runs.
+    pub has_history: bool,
     /// What the disk makes of its promises.
     pub honesty: Honesty,
     /// What it shares with others when it fails; nothing unless this says so (C1).
@@ -180,7 +180,7 @@ impl Shape {
             budget: crate::memory::WHOLE,
             draws_budget: false,
             cuts_hashes: None,
-            starts_late: false,
+            has_history: false,
             honesty: Honesty::Honest,
             failure_domain: None,
             rehearsal: None,
@@ -346,14 +346,13 @@ fn shard_config(shape: &Shape, shard: ShardId, logic: LogicVersions) -> ShardCon
     }
 }
 
-/// A core as a start builds it. What its shards have left bare joins `late_loads`.
+/// A core as a start builds it.
 pub fn build_core(
     shape: &Shape,
     core: usize,
     recovered: &Recovered,
     superblock: &Superblock,
     device: &mut MemoryDevice,
-    late_loads: &mut Vec<LateLoad>,
 ) -> Core {
     let (domains, first, logic) = program_of(shape, recovered);
     let layout = Arc::new(shape.layout());
@@ -364,11 +363,7 @@ pub fn build_core(
         let config = shard_config(shape, *shard, if domains.meets_modules(&logic) { logic } else { first });
         let (domains, guard) = (Arc::clone(&domains), Arc::new(Guard));
         let checkpoint = recovered.checkpoint.as_ref();
-        let Started { shard, late } =
-            start_shard(&mut InTurn(device), shape.identity(LogId(0)), checkpoint, config, domains, guard)
-                .unwrap();
-        late_loads.extend(late);
-        shard
+        restore_shard(device, shape.identity(LogId(0)), checkpoint, config, domains, guard).unwrap()
     };
     let docket = DocketConfig {
         replica: shape.replica,

@@ -69,8 +69,6 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::CheckpointInHeldTurn, Drawn(Kind::Reach), 3, "checkpoint, assertion"),
     (Canary::LaterHistoryListed, Drawn(Kind::Reach), 0, "checkpoint, assertion, outputs, copies"),
     (Canary::HistoryReturns, Drawn(Kind::Reach), 2, "checkpoint, assertion, outputs, copies, reads"),
-    (Canary::AnyMemoCounts, Drawn(Kind::Late), 12, "checkpoint, assertion, outputs, copies, reads"),
-    (Canary::ColdKeyForgotten, Drawn(Kind::Late), 28, "checkpoint, assertion, outputs, copies"),
     (Canary::EvictedUnwritten, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
     (Canary::SpillInCheckpoint, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
     (Canary::TombstoneDropped, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint, reads"),

@@ -1,20 +1,18 @@
 //! A log lists the records of each segment, and appends that list when the segment is finished (G20).
 //!
 //! Nobody waits for contents, and no space is promised for them. A start scans a segment that has none, and hands the
-//! list to the log again. The same holds for tomes (G48).
+//! list to the log again.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use core::ops::Range;
 
 use super::group::Pending;
 use super::{Log, LogSpace};
 use crate::block::BlockBuffer;
-use crate::contents::{Contents, headers_in};
+use crate::contents::Contents;
 use crate::header::{Entry, LogIdentity, RecordHeader, RecordLocation};
 use crate::limits::{BLOCK_BYTES, PAYLOAD_BYTES_MAX};
 use crate::operation::SegmentId;
-use crate::tome;
 
 /// The contents that a log has not appended yet.
 #[derive(Debug)]
@@ -23,52 +21,13 @@ pub(super) struct Listing {
     unwritten: VecDeque<Contents>,
     /// Where those of the other segments lie.
     written: BTreeMap<SegmentId, RecordLocation>,
-    /// What a tome is to have of each of those segments, until all its segments are here.
-    unbound: BTreeMap<SegmentId, Vec<RecordHeader>>,
-    tomes: VecDeque<Tome>,
     /// One record of contents is not durable yet. The next waits, so that many of them do not take the disk at once.
     pub(super) is_under_way: bool,
 }
 
-/// A tome that the log has not appended yet.
-#[derive(Debug)]
-struct Tome {
-    segments: Range<SegmentId>,
-    payload: Vec<u8>,
-}
-
 impl Listing {
-    pub(super) fn new(
-        identity: &LogIdentity,
-        unwritten: Vec<Contents>,
-        written: Vec<(SegmentId, RecordLocation)>,
-        unbound: Vec<Vec<RecordHeader>>,
-    ) -> Listing {
-        let mut listing = Listing {
-            unwritten: unwritten.into(),
-            written: written.into_iter().collect(),
-            unbound: BTreeMap::new(),
-            tomes: VecDeque::new(),
-            is_under_way: false,
-        };
-        for headers in unbound {
-            listing.bind(identity, headers);
-        }
-        listing
-    }
-
-    /// Takes the abridged headers of one segment. They may complete a tome.
-    fn bind(&mut self, identity: &LogIdentity, headers: Vec<RecordHeader>) {
-        let segments = tome::segments_beside(identity, headers[0].segment);
-        self.unbound.insert(headers[0].segment, headers);
-        let bound = self.unbound.range(segments.clone());
-        if bound.clone().count() as u64 == segments.end.0 - segments.start.0 {
-            let payload = tome::encode(identity, bound.flat_map(|(_, headers)| headers));
-            self.unbound.retain(|segment, _| !segments.contains(segment));
-            if payload.len() <= PAYLOAD_BYTES_MAX.min(identity.segment_bytes as usize - BLOCK_BYTES) {
-                self.tomes.push_back(Tome { segments, payload });
-            }
-        }
+    pub(super) fn new(unwritten: Vec<Contents>, written: Vec<(SegmentId, RecordLocation)>) -> Listing {
+        Listing { unwritten: unwritten.into(), written: written.into_iter().collect(), is_under_way: false }
     }
 
     /// A record was formed. A segment whose beginning is not listed stays without contents.
@@ -87,8 +46,6 @@ impl Listing {
     /// The segments below `first` are given up.
     pub(super) fn release(&mut self, first: SegmentId) {
         self.written = self.written.split_off(&first);
-        self.unbound = self.unbound.split_off(&first);
-        self.tomes.retain(|tome| tome.segments.start >= first);
         while self.unwritten.pop_front_if(|contents| contents.segment() < first).is_some() {}
     }
 }
@@ -148,22 +105,7 @@ impl Log {
         let listing = self.listing.as_mut().expect("it has contents");
         let due = listing.unwritten.pop_front().expect("they are due");
         if fits_record {
-            let headers = headers_in(&self.identity, segment, due.payload());
-            if let Some(headers) = headers.and_then(|headers| tome::abridge(headers.into_iter())) {
-                listing.bind(&self.identity, headers);
-            }
             self.append_list(Entry::Contents { segment }, due.payload());
-        }
-    }
-
-    /// The same for a tome, from version 9 on. Only a log of runs has any, and nobody was promised its space.
-    pub fn append_tome(&mut self) {
-        let Some(listing) = self.listing.as_ref().filter(|listing| !listing.is_under_way) else { return };
-        if listing.tomes.front().is_some_and(|due| self.has_room_for_list(&due.payload, u64::MAX))
-            && let Some(Tome { segments, payload }) =
-                self.listing.as_mut().and_then(|it| it.tomes.pop_front())
-        {
-            self.append_list(Entry::Tome { first: segments.start, next: segments.end }, &payload);
         }
     }
 

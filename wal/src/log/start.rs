@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use assize_wire::Incarnation;
 
 use crate::contents::Contents;
-use crate::header::{Mark, RecordHeader, RecordLocation};
+use crate::header::{Mark, RecordLocation};
 use crate::limits::GROUP_BYTES_MAX;
 use crate::operation::SegmentId;
 
@@ -99,8 +99,6 @@ pub struct LogStart {
     pub unlisted: Vec<Contents>,
     /// Where the contents of the others lie.
     pub listed: Vec<(SegmentId, RecordLocation)>,
-    /// Of those of them that no tome has, the headers that one is to get (G48).
-    pub unbound: Vec<Vec<RecordHeader>>,
     /// Accepted-through as recovered.
     pub mark: Mark,
     /// Only its reads reach the device (E14).
@@ -120,7 +118,6 @@ impl LogStart {
             previous: Vec::new(),
             unlisted: Vec::new(),
             listed: Vec::new(),
-            unbound: Vec::new(),
             mark: Mark::default(),
             is_frozen: false,
         }

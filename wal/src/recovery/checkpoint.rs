@@ -38,8 +38,6 @@ pub struct RecoveredPart {
     pub runs: Vec<RecoveredRun>,
     /// Tables of cold keys of which every piece is here, by their first key.
     pub tables: Vec<RecoveredTable>,
-    /// The memos that may be about later slots (G47).
-    pub memos: Vec<RecordLocation>,
 }
 
 /// A run of a part.
@@ -48,39 +46,7 @@ pub struct RecoveredRun {
     /// What the part's head says of it.
     pub listed: ListedRun,
     /// Where its records lie, in their order.
-    pub extents: Vec<Extent>,
-}
-
-/// Equally long records that follow each other in a segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Extent {
-    /// Where the first one lies.
-    pub first: RecordLocation,
-    /// How many there are.
-    pub records: u64,
-}
-
-impl Extent {
-    /// Where the record with this number among them lies.
-    #[must_use]
-    pub fn location(&self, number: u64) -> RecordLocation {
-        RecordLocation { offset: self.first.offset + number * u64::from(self.first.bytes), ..self.first }
-    }
-}
-
-impl RecoveredRun {
-    /// Where each of its records lies.
-    pub fn locations(&self) -> impl DoubleEndedIterator<Item = RecordLocation> {
-        self.extents.iter().flat_map(|extent| (0..extent.records).map(|number| extent.location(number)))
-    }
-
-    /// Its next record lies there, behind so many that a tome has omitted.
-    fn push(&mut self, location: RecordLocation, omitted: u64) {
-        match self.extents.last_mut().filter(|last| last.location(last.records + omitted) == location) {
-            Some(last) => last.records += omitted + 1,
-            None => self.extents.push(Extent { first: location, records: 1 }),
-        }
-    }
+    pub records: Vec<RecordLocation>,
 }
 
 /// A table of cold keys.
@@ -142,7 +108,7 @@ pub(super) fn find(
         let entities = entities_of(scans, &head, record, losses);
         let keys = keys_of(keys, &head, losses);
         let (runs, tables) = (runs_of(scans, record, losses), tables_of(scans, &head));
-        parts.push(RecoveredPart { head, entities, keys, runs, tables, memos: memos_of(scans, &head) });
+        parts.push(RecoveredPart { head, entities, keys, runs, tables });
     }
     (losses.len() == known).then_some(RecoveredCheckpoint { at, parts })
 }
@@ -200,23 +166,21 @@ fn runs_of(scans: &[LogScan], named_at: &ScannedRecord, losses: &mut Vec<Loss>) 
         unreachable!("it was read before")
     };
     let mut runs: Vec<RecoveredRun> =
-        listed.into_iter().map(|listed| RecoveredRun { listed, extents: Vec::new() }).collect();
-    // Each run with the number of its next record.
-    let mut by_id: BTreeMap<u64, (&mut RecoveredRun, u64)> =
-        runs.iter_mut().map(|run| (run.listed.id, (run, 0))).collect();
+        listed.into_iter().map(|listed| RecoveredRun { listed, records: Vec::new() }).collect();
+    let mut by_id: BTreeMap<u64, &mut RecoveredRun> =
+        runs.iter_mut().map(|run| (run.listed.id, run)).collect();
     for record in scans.iter().flat_map(|scan| &scan.records) {
         if let Entry::Run { shard, run, number } = record.header.entry
             && shard == head.shard
-            && let Some((run, next)) = by_id.get_mut(&run)
-            && number == *next + record.omitted
+            && let Some(run) = by_id.get_mut(&run)
+            && number == run.records.len() as u64
         {
-            run.push(record.location, record.omitted);
-            *next = number + 1;
+            run.records.push(record.location);
         }
     }
-    let found = |run: &RecoveredRun| run.extents.iter().map(|extent| extent.records).sum::<u64>();
-    if let Some(run) = runs.iter().find(|run| found(run) != u64::from(run.listed.records)) {
-        let (number, named_at) = (found(run), named_at.location);
+    if let Some(run) = runs.iter().find(|run| run.records.len() != run.listed.records as usize) {
+        let number = run.records.len() as u64;
+        let named_at = named_at.location;
         losses.push(Loss::Entities { slot: head.slot, shard: head.shard, number, named_at });
     }
     runs
@@ -236,14 +200,6 @@ fn tables_of(scans: &[LogScan], head: &PartHead) -> Vec<RecoveredTable> {
     }
     let whole = found.into_iter().filter(|((.., pieces), have)| have.len() == *pieces as usize);
     whole.map(|((first, next, ..), pieces)| RecoveredTable { first, next, pieces }).collect()
-}
-
-fn memos_of(scans: &[LogScan], head: &PartHead) -> Vec<RecordLocation> {
-    let is_later = |record: &&ScannedRecord| match record.header.entry {
-        Entry::Memo { shard, slot } => shard == head.shard && slot > head.slot,
-        _ => false,
-    };
-    scans.iter().flat_map(|scan| &scan.records).filter(is_later).map(|record| record.location).collect()
 }
 
 /// The records that cover the live keys.

@@ -47,7 +47,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::{Ballot, EventKey, Hash, Incarnation, LogId, Slot, StripeId};
 
 pub use checkpoint::{
-    Extent, KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredRun, RecoveredTable, cover_keys,
+    KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredRun, RecoveredTable, cover_keys,
 };
 pub use decisions::{LogDecision, SlotDecision};
 pub use gap::{Gap, GapIn};
@@ -58,7 +58,7 @@ pub use scan::{LogScan, ScannedRecord};
 pub use slots::{Damage, DamagedSlot, RecoveredSlot};
 
 use crate::contents::Contents;
-use crate::header::{LogIdentity, Mark, RecordHeader, RecordLocation};
+use crate::header::{LogIdentity, Mark, RecordLocation};
 use crate::log::{LogEnd, LogStart};
 use crate::operation::{SegmentId, SegmentReader};
 use crate::outcome_index::OutcomeIndex;
@@ -233,9 +233,7 @@ pub struct RecoveredLog {
     pub unlisted: Vec<Contents>,
     /// Where the contents of the others lie.
     pub listed: Vec<(SegmentId, RecordLocation)>,
-    /// Of those of them that no tome has, the headers that one is to get (G48).
-    pub unbound: Vec<Vec<RecordHeader>>,
-    /// Segments of which only the contents were read, or a tome.
+    /// Segments of which only the contents were read.
     pub segments_skipped: u64,
     /// Whole records read, or listed in those contents.
     pub records: u64,
@@ -278,7 +276,6 @@ impl Recovered {
             previous: found.previous.clone(),
             unlisted: found.unlisted.clone(),
             listed: found.listed.clone(),
-            unbound: found.unbound.clone(),
             is_frozen: self.frozen.iter().any(|cut| cut.log == log),
             mark: self.mark,
         })

@@ -61,10 +61,8 @@ pub struct LogScan {
     pub(super) spoiled: Vec<(usize, u64)>,
     /// It was read as a start reads it: by contents, where it has them (G20).
     pub skims: bool,
-    /// The segments of which only the contents were read, or a tome, ascending.
+    /// The segments of which only the contents were read, ascending.
     pub skipped: Vec<SegmentId>,
-    /// The first segment of each of those tomes (G48).
-    pub tomes: Vec<SegmentId>,
     /// Records of the chain that have one wrong bit on the disk. Only after [`super::examine_log`].
     pub corrected: Vec<Corrected>,
     /// What follows where the chain first breaks, at or above the cut. Only after [`super::examine_log`].
@@ -93,15 +91,13 @@ pub struct ScannedRecord {
     pub payload: Box<[u8]>,
     /// The stripes that an accept encloses (L12).
     pub enclosed: Box<[assize_wire::StripeId]>,
-    /// So many like records of its run lie right before it, and a tome has left them out (G48).
-    pub omitted: u64,
 }
 
 impl ScannedRecord {
     /// One of which only the header is kept.
     pub(super) fn of_header(identity: &LogIdentity, header: RecordHeader) -> ScannedRecord {
         let location = identity.location(header.offset, header.record_bytes() as u32);
-        ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default(), omitted: 0 }
+        ScannedRecord { header, location, payload: Box::default(), enclosed: Box::default() }
     }
 
     /// The record of these bytes, which have passed the header's check.
@@ -164,7 +160,6 @@ impl LogScan {
     }
 
     pub(super) fn summary(&self) -> RecoveredLog {
-        let unlisted = self.unlisted();
         RecoveredLog {
             log: self.identity.log,
             decision: self.decision(),
@@ -175,8 +170,7 @@ impl LogScan {
             prepared_end: self.prepared_end,
             free: self.found.iter().copied().filter(|found| *found < self.first_segment).collect(),
             previous: self.previous(),
-            unbound: self.unbound(&unlisted),
-            unlisted,
+            unlisted: self.unlisted(),
             listed: self
                 .records
                 .iter()
@@ -186,7 +180,7 @@ impl LogScan {
                 })
                 .collect(),
             segments_skipped: self.skipped.len() as u64,
-            records: self.records.iter().map(|record| 1 + record.omitted).sum(),
+            records: self.records.len() as u64,
             twins_damaged: self.twins_damaged,
         }
     }
@@ -207,7 +201,6 @@ impl LogScan {
             previous: Vec::new(),
             unlisted: Vec::new(),
             listed: Vec::new(),
-            unbound: Vec::new(),
             ..self.summary()
         }
     }
@@ -264,7 +257,6 @@ pub(super) fn scan(
         spoiled: Vec::new(),
         skims,
         skipped: Vec::new(),
-        tomes: Vec::new(),
         corrected: Vec::new(),
         broken_end: None,
     };
@@ -295,10 +287,10 @@ pub(super) struct Scanner<'a> {
     corrects: bool,
 }
 
-/// A record that is whole, or that one corrected bit makes whole. A memo needs only its header.
+/// A record that is whole, or that one corrected bit makes whole. An unused one needs only its header.
 struct Readable {
     record: ScannedRecord,
-    /// What the correction has mended, or what the memo lacks.
+    /// What the correction has mended, or what the unused record lacks.
     corrected: Option<RecordFault>,
 }
 
@@ -523,14 +515,16 @@ impl Scanner<'_> {
         let first = self.window.get(self.reader, offset, BLOCK_BYTES)?;
         let header = RecordHeader::decode(&identity, offset, first)?;
         match self.record_with(header) {
-            Err(fault) if matches!(header.entry, Entry::Memo { .. }) => Ok(self.damaged_memo(header, fault)),
+            Err(fault) if matches!(header.entry, Entry::Unused { .. }) => {
+                Ok(self.damaged_unused(header, fault))
+            }
             read => read,
         }
     }
 
-    /// A start can do without a memo, so a damaged one only links the chain (G47). Nothing else that its header says is
-    /// believed, because no checksum vouches for it.
-    fn damaged_memo(&self, header: RecordHeader, fault: RecordFault) -> Readable {
+    /// Nothing reads an unused record, so a damaged one only links the chain (G46). Nothing else that its header says
+    /// is believed, because no checksum vouches for it.
+    fn damaged_unused(&self, header: RecordHeader, fault: RecordFault) -> Readable {
         let incarnation = self.cut.map_or(Incarnation(0), |cut| cut.incarnation).min(header.incarnation);
         let header = RecordHeader { incarnation, mark: Mark::default(), durable_through: 0, ..header };
         Readable { record: ScannedRecord::of_header(&self.window.identity, header), corrected: Some(fault) }

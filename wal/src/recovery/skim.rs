@@ -4,13 +4,11 @@
 //! 1. The cut's segment has no contents yet, and is scanned. It holds the contents of the segment before it.
 //! 2. Those list every record of that segment, and so the contents of the next older one.
 //! 3. A segment whose contents are missing or damaged is scanned, and the walk goes on.
-//! 4. Where the walk has met a tome that ends with the next segment, it reads that in place of contents (G48).
 //!
 //! Everything below the cut was durable and whole once. The scrubber finds what has decayed there since (G19).
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::ops::Range;
 
 use assize_wire::Incarnation;
 
@@ -20,9 +18,8 @@ use crate::follow::read_record;
 use crate::header::{Entry, LogIdentity, RecordHeader};
 use crate::log::LogEnd;
 use crate::operation::SegmentId;
-use crate::tome::{self, headers_in_tome};
 
-/// The records of some segments: as contents or a tome list them, or as a scan has found them.
+/// The records of a segment: as its contents list them, or as a scan has found them.
 struct Listed {
     rows: Vec<u8>,
     headers: Vec<RecordHeader>,
@@ -40,15 +37,13 @@ impl Scanner<'_> {
             for header in headers {
                 // The twin of an accept needs the scan's care (P2).
                 let is_plain: bool = header.entry.copies() == 1 && header.incarnation >= incarnation;
-                let last = scan.records.last();
-                let omitted = last.and_then(|last| tome::records_between(&last.header, &header)).unwrap_or(0);
-                if !is_plain || omitted == 0 && header.previous != scan.end.checksum {
+                if !is_plain || header.previous != scan.end.checksum {
                     return;
                 }
                 let Some(record) = self.record_of(header) else { return };
                 let offset: u64 = header.offset + u64::from(record.location.bytes);
                 (scan.end, incarnation) = (LogEnd { offset, checksum: header.checksum }, header.incarnation);
-                scan.records.push(ScannedRecord { omitted, ..record });
+                scan.records.push(record);
             }
         }
     }
@@ -57,53 +52,37 @@ impl Scanner<'_> {
     fn list_below_cut(&mut self, scan: &mut LogScan, sizes: &[(SegmentId, u64)]) -> Vec<Vec<u8>> {
         let (identity, cut): (LogIdentity, u64) = (scan.identity, scan.cut.map_or(0, |cut| cut.offset));
         // A file that is gone or too short is a loss, whatever its contents say.
-        let is_kept = |segment: u64| {
-            segment >= scan.first_segment.0
-                && sizes.binary_search(&(SegmentId(segment), identity.segment_bytes)).is_ok()
-        };
-        // Records of contents and tomes, by the segment behind the last one that they list.
+        let is_kept = |segment: SegmentId| sizes.binary_search(&(segment, identity.segment_bytes)).is_ok();
+        // Records of contents, by the segment that they list.
         let mut lists: BTreeMap<SegmentId, Vec<RecordHeader>> = BTreeMap::new();
         let mut all_rows = Vec::new();
         let mut records = 0;
-        let mut end = SegmentId(cut.div_ceil(identity.segment_bytes));
-        while end > scan.first_segment {
-            let mut candidates = lists.remove(&end).unwrap_or_default();
-            candidates.sort_by_key(|list| !matches!(list.entry, Entry::Tome { .. }));
-            let read = candidates.into_iter().find_map(|list| {
-                let segments = segments_listed_by(list.entry)?;
-                (segments.start.0..end.0).all(is_kept).then_some(())?;
-                Some((segments.start, self.read_list(list, segments)?))
-            });
-            let first = read.as_ref().map_or(SegmentId(end.0 - 1), |(first, _)| *first);
-            scan.skipped.extend((first.0..end.0).rev().map(SegmentId).filter(|_| read.is_some()));
-            scan.tomes.extend((first.next() < end).then_some(first));
-            let Listed { rows, headers } = read.map_or_else(|| self.scan_segment(first, cut), |(_, it)| it);
+        for segment in (scan.first_segment.0..cut.div_ceil(identity.segment_bytes)).rev().map(SegmentId) {
+            let candidates = lists.remove(&segment).filter(|_| is_kept(segment)).unwrap_or_default();
+            let read = candidates.into_iter().find_map(|list| self.read_contents(list, segment));
+            scan.skipped.extend(read.is_some().then_some(segment));
+            let Listed { rows, headers } = read.unwrap_or_else(|| self.scan_segment(segment, cut));
             records += headers.len();
             for header in headers {
-                if let Some(segments) = segments_listed_by(header.entry) {
-                    lists.entry(segments.end).or_default().push(header);
+                if let Entry::Contents { segment } = header.entry {
+                    lists.entry(segment).or_default().push(header);
                 }
             }
             all_rows.push(rows);
-            end = first;
         }
         scan.skipped.reverse();
-        scan.tomes.reverse();
         scan.records.reserve(records);
         all_rows
     }
 
-    /// Reads the contents or the tome with this header.
-    fn read_list(&mut self, list: RecordHeader, segments: Range<SegmentId>) -> Option<Listed> {
+    /// Reads the record with this header, which has the contents of `segment`.
+    fn read_contents(&mut self, list: RecordHeader, segment: SegmentId) -> Option<Listed> {
         let identity: LogIdentity = self.window.identity;
         let place = identity.location(list.offset, list.record_bytes() as u32);
-        let record = read_record(self.reader, identity, place).ok()?;
-        let rows: &[u8] = record.buffer.payload();
-        let headers = match list.entry {
-            Entry::Contents { segment } => headers_in(&identity, segment, rows),
-            _ => headers_in_tome(&identity, segments, rows),
-        };
-        Some(Listed { rows: rows.to_vec(), headers: headers.filter(|_| record.header.entry == list.entry)? })
+        let record =
+            read_record(self.reader, identity, place).ok().filter(|it| it.header.entry == list.entry)?;
+        let rows = record.buffer.payload();
+        Some(Listed { headers: headers_in(&identity, segment, rows)?, rows: rows.to_vec() })
     }
 
     /// The chain of whole records from the segment's beginning, below the cut.
@@ -134,15 +113,6 @@ impl Scanner<'_> {
     }
 }
 
-/// None unless it is of contents or of a tome.
-fn segments_listed_by(entry: Entry) -> Option<Range<SegmentId>> {
-    match entry {
-        Entry::Contents { segment } => Some(segment..SegmentId(segment.0.checked_add(1)?)),
-        Entry::Tome { first, next } => Some(first..next),
-        _ => None,
-    }
-}
-
 impl LogScan {
     /// The contents of the segments that a skim had to scan: the log is to append them.
     pub(super) fn unlisted(&self) -> Vec<Contents> {
@@ -165,25 +135,5 @@ impl LogScan {
             }
         }
         unlisted
-    }
-
-    /// What tomes are to have of the segments that have contents and no tome. The others are `unlisted`.
-    pub(super) fn unbound(&self, unlisted: &[Contents]) -> Vec<Vec<RecordHeader>> {
-        let Some(cut) = self.cut.filter(|_| self.skims) else { return Vec::new() };
-        let above = self.records.iter().rev().take_while(|record| record.header.offset >= cut.offset);
-        let tomes_above: Vec<Entry> = above
-            .map(|record| record.header.entry)
-            .filter(|entry| matches!(entry, Entry::Tome { .. }))
-            .collect();
-        let is_unbound = |records: &&[ScannedRecord]| {
-            let segment = records[0].header.segment;
-            let Range { start: first, end: next } = tome::segments_beside(&self.identity, segment);
-            self.tomes.binary_search(&first).is_err()
-                && !tomes_above.contains(&Entry::Tome { first, next })
-                && unlisted.binary_search_by_key(&segment, Contents::segment).is_err()
-        };
-        let segments = self.records.chunk_by(|one, next| one.header.segment == next.header.segment);
-        let abridged = |records: &[ScannedRecord]| tome::abridge(records.iter().map(|record| record.header));
-        segments.filter(is_unbound).filter_map(abridged).collect()
     }
 }

@@ -22,8 +22,6 @@ pub(crate) struct LazyLog {
     /// Every record that was reported durable.
     pub durable: Vec<(Entry, RecordLocation)>,
     appended: u64,
-    /// In a log of runs: the run that is written, and the bytes of its records.
-    run: Option<(u64, usize)>,
 }
 
 impl LazyLog {
@@ -33,45 +31,21 @@ impl LazyLog {
         let superblock =
             Superblock { incarnation: Incarnation(1), cuts: vec![log.cut(SegmentId(0))], ..first };
         let (device, random) = (MemoryDevice::new(seed), Random(seed));
-        LazyLog {
-            device,
-            log,
-            superblock,
-            random,
-            spare_bytes: u64::MAX,
-            durable: Vec::new(),
-            appended: 0,
-            run: None,
-        }
-    }
-
-    /// One that has only runs. Most of their records are like the one before.
-    pub(crate) fn of_runs(seed: u64) -> LazyLog {
-        LazyLog { run: Some((0, 100)), ..LazyLog::new(seed) }
+        LazyLog { device, log, superblock, random, spare_bytes: u64::MAX, durable: Vec::new(), appended: 0 }
     }
 
     /// Appends a record of any kind and of one to four blocks.
     pub(crate) fn append(&mut self) {
         self.appended += 1;
         let (shard, number): (ShardId, u64) = (ShardId(self.random.below(3) as u16), self.appended);
-        let mut entry: Entry = match self.random.below(12) {
+        let entry: Entry = match self.random.below(12) {
             0 => Entry::Part { slot: Slot(number), shard, records: 0 },
             1 => Entry::Table { shard, first: number, next: u64::MAX, piece: 1, pieces: 2 },
             2..5 => Entry::Run { shard, run: self.random.next_u64(), number },
             5..8 => Entry::Keys { shard, first: number, next: number + 1 },
             _ => Entry::Outcomes { shard, first: Slot(number), last: Slot(number), time: StreamTime(number) },
         };
-        let mut bytes: usize = 1 + self.random.below(14_000) as usize;
-        if let Some((run, run_bytes)) = &mut self.run {
-            match self.random.below(40) {
-                0 => *run += 1,
-                1 => *run_bytes = bytes / 2,
-                2 => self.appended += 1,
-                _ => {}
-            }
-            entry = Entry::Run { shard: ShardId(0), run: *run, number };
-            bytes = *run_bytes;
-        }
+        let bytes: usize = 1 + self.random.below(14_000) as usize;
         let mut buffer: BlockBuffer = BlockBuffer::for_record(bytes);
         buffer.extend_zeroed(bytes).fill(number as u8 | 1);
         self.log.handle_mark(Mark { ballot: Ballot::new(number, ReplicaId(0)), slot: Slot::ZERO });
@@ -87,7 +61,6 @@ impl LazyLog {
             self.durable.push((durable.entry, durable.location));
         }
         self.log.append_contents(self.spare_bytes);
-        self.log.append_tome();
         while let Some(operation) = self.log.poll_operation() {
             self.device.submit(operation);
         }

@@ -20,5 +20,4 @@ mod peers;
 mod rules;
 mod scrub;
 mod segments;
-mod tomes;
 mod wrong_bit;

@@ -1,7 +1,7 @@
-//! A start meets a record with one wrong bit (E8, E23), or a damaged memo (G47).
+//! A start meets a record with one wrong bit (E8, E23), or a damaged one that is unused (G46).
 
 use assize_wal::{Entry, RecordLocation, SegmentId};
-use assize_wire::{ShardId, Slot};
+use assize_wire::ShardId;
 
 use crate::lazy_log::{LOG, LazyLog};
 
@@ -49,10 +49,10 @@ fn e23_a_wrong_bit_is_a_torn_write_unless_its_record_is_known_to_have_been_durab
 }
 
 #[test]
-fn g47_a_start_goes_on_behind_a_damaged_memo_and_behind_no_other_damaged_record() {
-    let memo = Entry::Memo { shard: ShardId(0), slot: Slot(1) };
+fn g46_a_start_goes_on_behind_a_damaged_unused_record_and_behind_no_other() {
+    let unused = Entry::Unused { kind: 12, shard: ShardId(0), first: 1, last: 0 };
     let keys = Entry::Keys { shard: ShardId(0), first: 0, next: 1 };
-    for (entry, goes_on) in [(memo, true), (keys, false)] {
+    for (entry, goes_on) in [(unused, true), (keys, false)] {
         for (later, is_unreadable) in [(0, false), (0, true), (1, false), (1, true)] {
             let mut log = LazyLog::new(1);
             log.spare_bytes = 0;

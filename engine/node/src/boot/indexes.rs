@@ -1,58 +1,35 @@
-//! Reads the summaries of a shard's runs, and its tables of cold keys: whole, or bare (G46).
+//! Reads the summaries of a shard's runs, and its tables of cold keys.
 
 use alloc::vec::Vec;
 
 use assize_shards::disk::Place;
-use assize_shards::{Places, RestoreError, StoredRun, StoredTable};
+use assize_shards::{RestoreError, StoredRun, StoredTable};
 use assize_wal::recovery::{RecoveredRun, RecoveredTable};
 use assize_wal::{BlockBuffer, LogIdentity, RecordLocation, SegmentReader};
 
 use super::ahead::ReadAhead;
-use super::reader::{ReadError, checked, record};
+use super::reader::{ReadError, checked};
 use crate::storage::{location_of, place_of};
 
 /// The disk may fail, and what it gives may be no summary.
-pub(super) type ReadRun = Result<Result<StoredRun, RestoreError>, ReadError>;
-
-pub(super) fn whole_run(
+pub(super) fn read_run(
     reader: &mut dyn SegmentReader,
     identity: LogIdentity,
     run: &RecoveredRun,
-) -> ReadRun {
-    let mut stretch = Stretch::new(reader, identity, run.locations().next_back().as_ref());
+) -> Result<Result<StoredRun, RestoreError>, ReadError> {
+    let mut stretch = Stretch::new(reader, identity, run.records.last());
     let read = |place: Place| stretch.payload(location_of(&identity, place));
-    StoredRun::read(run.listed, places_of(&identity, run), read)
+    let places = run.records.iter().map(|location| place_of(&identity, *location));
+    StoredRun::read(run.listed, places.collect(), read)
 }
 
-pub(super) fn bare_run(reader: &mut dyn SegmentReader, identity: LogIdentity, run: &RecoveredRun) -> ReadRun {
-    let read = |place: Place| Ok(record(reader, identity, location_of(&identity, place))?.payload().to_vec());
-    StoredRun::read_bare(run.listed, places_of(&identity, run), read)
-}
-
-pub(super) fn whole_table(
+pub(super) fn read_table(
     reader: &mut dyn SegmentReader,
     identity: LogIdentity,
     table: &RecoveredTable,
 ) -> Option<StoredTable> {
     let mut stretch = Stretch::new(reader, identity, table.pieces.last());
     StoredTable::read(table.pieces.len(), |piece| stretch.payload(table.pieces[piece]).ok())
-}
-
-pub(super) fn bare_table(
-    reader: &mut dyn SegmentReader,
-    identity: LogIdentity,
-    table: &RecoveredTable,
-) -> Option<StoredTable> {
-    let read = |piece: usize| Some(record(reader, identity, table.pieces[piece]).ok()?.payload().to_vec());
-    StoredTable::read_bare(table.pieces.len(), read)
-}
-
-fn places_of(identity: &LogIdentity, run: &RecoveredRun) -> Places {
-    let mut places = Places::default();
-    for extent in &run.extents {
-        places.push(place_of(identity, extent.first), extent.records as usize);
-    }
-    places
 }
 
 /// Reads records that mostly follow each other in a log.

@@ -3,19 +3,17 @@
 //!
 //! Order of a start: recovery; [`begin_incarnation`] into the superblock; for each core a [`CoreStart`] and its shards
 //! by [`start_shard`]; then the slots above the checkpoint, read by a [`SlotReader`], as
-//! [`crate::ToControl::Replay`]. Each [`LateLoad`] runs beside that.
+//! [`crate::ToControl::Replay`].
 
 mod ahead;
 mod indexes;
-mod late;
 mod loaders;
 mod reader;
 mod restore;
 
-pub use late::LateLoad;
 pub use loaders::{InTurn, Load, Loaders};
 pub use reader::{ReadError, SlotReader};
-pub use restore::{Started, restore_shard, start_shard};
+pub use restore::{restore_shard, start_shard};
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;

@@ -7,29 +7,18 @@ use alloc::vec::Vec;
 use assize_domain::DomainRegistry;
 
 use assize_shards::disk::Place;
-use assize_shards::{
-    KeysAt, NewFilter, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore, StoredRun, StoredTable,
-};
-use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredRun, RecoveredTable};
+use assize_shards::{KeysAt, NewFilter, PanicGuard, RestoreError, Shard, ShardConfig, ShardRestore};
+use assize_wal::recovery::{KeysRecord, RecoveredCheckpoint, RecoveredPart, RecoveredTable};
 use assize_wal::{BLOCK_BYTES, Block, BlockBuffer, LogIdentity, RecordLocation, SegmentReader};
 use assize_wire::checkpoint::PartHead;
 use zerocopy::IntoBytes;
 
-use super::indexes::{Stretch, bare_run, bare_table, whole_run, whole_table};
-use super::late::{BareTable, LateLoad};
+use super::indexes::{Stretch, read_run, read_table};
 use super::loaders::{InTurn, Loaders, load_each};
 use super::reader::{ReadError, record};
 use crate::storage::{location_of, place_of};
 
-/// A shard that can run.
-pub struct Started {
-    /// The shard.
-    pub shard: Shard,
-    /// Reads the index of its old history, if the start has left that on the disk (G46).
-    pub late: Option<LateLoad>,
-}
-
-/// A shard as the checkpoint has it, or an empty one if there is none. It has its whole index.
+/// A shard as the checkpoint has it, or an empty one if there is none.
 ///
 /// # Errors
 /// [`ReadError`]
@@ -41,11 +30,10 @@ pub fn restore_shard(
     domains: Arc<DomainRegistry>,
     guard: Arc<dyn PanicGuard>,
 ) -> Result<Shard, ReadError> {
-    let taking = Taking { identity, checkpoint, may_be_late: false };
-    Ok(take_up_shard(&mut InTurn(reader), taking, config, domains, guard)?.shard)
+    start_shard(&mut InTurn(reader), identity, checkpoint, config, domains, guard)
 }
 
-/// The same for a replica that is to serve soon. These loaders read the indexes that cannot come late (G36).
+/// The same for a replica that is to serve soon. These loaders read its indexes (G36).
 ///
 /// # Errors
 /// [`ReadError`]
@@ -56,47 +44,26 @@ pub fn start_shard(
     config: ShardConfig,
     domains: Arc<DomainRegistry>,
     guard: Arc<dyn PanicGuard>,
-) -> Result<Started, ReadError> {
-    take_up_shard(loaders, Taking { identity, checkpoint, may_be_late: true }, config, domains, guard)
-}
-
-/// What a shard is taken up from, and how.
-struct Taking<'a> {
-    identity: LogIdentity,
-    checkpoint: Option<&'a RecoveredCheckpoint>,
-    may_be_late: bool,
-}
-
-fn take_up_shard(
-    loaders: &mut dyn Loaders,
-    Taking { identity, checkpoint, may_be_late }: Taking<'_>,
-    config: ShardConfig,
-    domains: Arc<DomainRegistry>,
-    guard: Arc<dyn PanicGuard>,
-) -> Result<Started, ReadError> {
-    let Some(checkpoint) = checkpoint else {
-        return Ok(Started { shard: Shard::new(config, domains, guard), late: None });
-    };
+) -> Result<Shard, ReadError> {
+    let Some(checkpoint) = checkpoint else { return Ok(Shard::new(config, domains, guard)) };
     let shard = config.shard;
     let slot = checkpoint.at.slot;
     if checkpoint.parts.is_empty() {
         // What was evaluated is to be rebuilt (R3): until then nothing is executed, and the shard only stands there.
         let head = PartHead::empty(slot, shard);
         let restore = ShardRestore::new(config, domains, guard, head, checkpoint.at.time);
-        return Ok(Started { shard: restore.finish().map_err(|error| refused(&head, error))?, late: None });
+        return restore.finish().map_err(|error| refused(&head, error));
     }
     let part = checkpoint.parts.iter().find(|part| part.head.shard == shard);
     let part = part.ok_or(ReadError::NoPart { slot, shard })?;
     let restore = ShardRestore::new(config, domains, guard, part.head, checkpoint.at.time);
-    let mut restoring =
-        Restoring { identity, part, restore, may_be_late, bare_runs: Vec::new(), bare_tables: Vec::new() };
+    let mut restoring = Restoring { identity, part, restore };
     restoring.take_entities(loaders.reader())?;
     restoring.take_runs(loaders)?;
     let filter = restoring.make_filter_and_take_keys(loaders)?;
-    let late = restoring.plan_late_load(loaders);
     let mut shard = restoring.restore.finish_with(filter).map_err(|error| refused(&part.head, error))?;
     shard.store.warm_up(|places| blocks_of(loaders, &identity, places));
-    Ok(Started { shard, late })
+    Ok(shard)
 }
 
 /// A shard that takes up its part.
@@ -104,9 +71,6 @@ struct Restoring<'a> {
     identity: LogIdentity,
     part: &'a RecoveredPart,
     restore: ShardRestore,
-    may_be_late: bool,
-    bare_runs: Vec<RecoveredRun>,
-    bare_tables: Vec<BareTable>,
 }
 
 impl Restoring<'_> {
@@ -120,58 +84,12 @@ impl Restoring<'_> {
         Ok(())
     }
 
-    /// The atlases come first, because they decide which runs stay bare.
     fn take_runs(&mut self, loaders: &mut dyn Loaders) -> Result<(), ReadError> {
         let Restoring { identity, part, .. } = *self;
-        let refuse = |error: RestoreError| refused(&part.head, error);
-        let bare = load_each(loaders, &part.runs, |reader, at| bare_run(reader, identity, at), &mut || ());
-        let mut runs = Vec::new();
-        for (at, run) in part.runs.iter().zip(bare) {
-            match run?.map_err(refuse)? {
-                atlas if atlas.is_atlas() => self.restore.run(atlas),
-                run => runs.push((at, run)),
-            }
-        }
-        let stays_bare = |run: &StoredRun| self.may_be_late && self.restore.takes_bare_run(run);
-        let load = |reader: &mut dyn SegmentReader, (at, stays_bare): &(&RecoveredRun, bool)| {
-            (!stays_bare).then(|| whole_run(reader, identity, at))
-        };
-        let wanted: Vec<(&RecoveredRun, bool)> =
-            runs.iter().map(|(at, run)| (*at, stays_bare(run))).collect();
-        for ((at, bare), whole) in runs.into_iter().zip(load_each(loaders, &wanted, load, &mut || ())) {
-            match whole {
-                Some(whole) => self.restore.run(whole?.map_err(refuse)?),
-                None => {
-                    self.restore.run(bare);
-                    self.bare_runs.push(at.clone());
-                }
-            }
+        for run in load_each(loaders, &part.runs, |reader, run| read_run(reader, identity, run), &mut || ()) {
+            self.restore.run(run?.map_err(|error| refused(&part.head, error))?);
         }
         Ok(())
-    }
-
-    /// If anything is bare, the shard gets its memos. Those that cannot be read are left out (G47).
-    fn plan_late_load(&mut self, loaders: &mut dyn Loaders) -> Option<LateLoad> {
-        if self.bare_runs.is_empty() && self.bare_tables.is_empty() {
-            return None;
-        }
-        let Restoring { identity, part, .. } = *self;
-        let load = |reader: &mut dyn SegmentReader, memos: &&[RecordLocation]| -> Vec<Vec<u8>> {
-            let mut stretch = Stretch::new(reader, identity, memos.last());
-            memos.iter().filter_map(|memo| stretch.payload(*memo).ok()).collect()
-        };
-        let stretches: Vec<&[RecordLocation]> = part.memos.chunks(STRETCH_RECORDS).collect();
-        let memos: Vec<Vec<u8>> =
-            load_each(loaders, &stretches, load, &mut || ()).into_iter().flatten().collect();
-        self.restore.await_late_index(&memos);
-        Some(LateLoad {
-            shard: part.head.shard,
-            identity,
-            runs: self.restore.runs(),
-            bare_runs: core::mem::take(&mut self.bare_runs),
-            bare_tables: core::mem::take(&mut self.bare_tables),
-            keys: part.keys.clone(),
-        })
     }
 
     /// The filter needs only the CPUs, and the keys need mostly the disk. So both are done at once.
@@ -200,19 +118,9 @@ impl Restoring<'_> {
                 chain.push(table);
             }
         }
-        let bare = load_each(loaders, &chain, |reader, at| bare_table(reader, identity, at), &mut || ());
-        let stays_bare = |table: &StoredTable| self.may_be_late && self.restore.takes_bare_table(table);
-        let bare: Vec<Option<StoredTable>> = bare.into_iter().map(|table| table.filter(stays_bare)).collect();
-        let load = |reader: &mut dyn SegmentReader, (at, bare): &(&RecoveredTable, Option<StoredTable>)| {
-            bare.is_none().then(|| whole_table(reader, identity, at))?
-        };
-        let tables: Vec<(&RecoveredTable, Option<StoredTable>)> = chain.into_iter().zip(bare).collect();
-        let whole = load_each(loaders, &tables, load, &mut || ());
-        for ((at, bare), whole) in tables.into_iter().zip(whole) {
-            if let Some(maker) = bare.or(whole).and_then(|table| self.restore.table(table)) {
-                self.bare_tables.push(BareTable { stored: at.clone(), maker });
-            }
-        }
+        let tables =
+            load_each(loaders, &chain, |reader, table| read_table(reader, identity, table), &mut || ());
+        tables.into_iter().flatten().for_each(|table| self.restore.table(table));
     }
 
     /// The keys that no table has. The shard takes up one batch while the loaders read the next.

@@ -32,7 +32,6 @@ impl Exports {
             return Some(record_of(&range));
         }
 
-        // No run of it is bare, so it knows all its pages now.
         let reads = core::iter::from_fn(|| range.poll_wanted())
             .map(|(number, place)| (log.read_blocks(location_of(log.identity(), place)), number))
             .collect();

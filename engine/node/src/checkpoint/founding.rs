@@ -39,7 +39,7 @@ pub struct Founding<'a> {
     shards: Vec<NewShard>,
     /// Bytes of outcomes that were appended since all were durable.
     unflushed_bytes: usize,
-    /// It decides whether segments get contents and tomes, so that the first start need not read them (G20, G48).
+    /// It decides whether segments get contents, so that the first start need not read them (G20).
     engine: EngineVersion,
 }
 
@@ -237,9 +237,6 @@ impl<'a> Founding<'a> {
         for log in self.logs() {
             if engine >= EngineVersion::V7 {
                 log.append_contents(u64::MAX);
-            }
-            if engine >= EngineVersion::V9 {
-                log.append_tome();
             }
             operations.extend(core::iter::from_fn(|| log.poll_operation()));
         }

@@ -5,7 +5,6 @@
 //! |---|---|
 //! | `mod.rs` | the core's part: from the shards' steps to a report |
 //! | `keys_ahead.rs` | keys, written before a checkpoint wants them |
-//! | `memos.rs` | memos for a replay from the checkpoint |
 //! | `reservation.rs` | the space for all of it, before anything is written |
 //! | `pace.rs` | how many steps a turn takes |
 //! | `part.rs` | one shard's records: written, durable, read back and compared |
@@ -22,7 +21,6 @@ mod export;
 mod founding;
 mod incoming;
 mod keys_ahead;
-mod memos;
 mod pace;
 mod part;
 mod reservation;
@@ -39,7 +37,7 @@ use alloc::vec::Vec;
 use assize_shards::limits::CHECKPOINT_RECORD_BYTES_MIN;
 use assize_shards::{KeysAt, Shard};
 use assize_wal::recovery::KeysRecord;
-use assize_wal::{Durable, Log, Recovered, SegmentId};
+use assize_wal::{Durable, Log, Recovered};
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::PartHead;
 use assize_wire::{ReplicaId, ShardId, Slot, StreamTime};
@@ -50,7 +48,6 @@ use crate::standing::Standing;
 use crate::storage::{Needed, Storage, place_of};
 use incoming::{Incoming, OutcomesTaken};
 use keys_ahead::KeysAhead;
-use memos::MemoWriter;
 use pace::{LogUse, Pace};
 use part::{Part, Progress};
 use reservation::Space;
@@ -76,7 +73,6 @@ pub(crate) struct Checkpoints {
     /// Every record of keys of this core's shards that may be live.
     known_keys: VecDeque<KeysRecord>,
     keys_ahead: KeysAhead,
-    memos: MemoWriter,
     pace: Pace,
     /// The last one did not fit. When the device is asked for space again.
     space_again: Option<u64>,
@@ -123,8 +119,6 @@ struct Taking {
     space: Space,
     /// The log above this slot is kept.
     log_from: Slot,
-    /// From here on the log of parts may have memos of later slots.
-    memos_from: Option<SegmentId>,
     /// The outcome stream was asked to make everything through the slot durable.
     outcomes_asked: bool,
     /// It comes from a peer: then it stays here once it is reported, and this replica starts again.
@@ -143,7 +137,6 @@ impl Taking {
             failed: None,
             space,
             log_from: slot,
-            memos_from: None,
             outcomes_asked: false,
             incoming,
             reported: false,
@@ -172,7 +165,6 @@ impl Checkpoints {
             reported: None,
             sending: Sending::default(),
             known_keys,
-            memos: MemoWriter::default(),
             pace: Pace::default(),
             space_again: None,
             called_off: None,
@@ -205,7 +197,6 @@ impl Checkpoints {
             Some(_) => shards.iter().map(|_| Part::default()).collect(),
         };
         let mut taking = Taking::new(slot, time, parts, None);
-        taking.memos_from = self.memos.has_written.then(|| storage.parts.durable_segment());
         taking.failed = self.given_up.map(|before| PartFailure {
             reason: format!("the one after slot {before}, which was given up, is not over"),
             sent_wrong: false,
@@ -410,9 +401,6 @@ impl Checkpoints {
         }
         // Also on a core that has drained: another core's slots may wait for room in these shards (G4).
         self.write_keys_ahead(shards, &mut storage.keys);
-        if self.taking.as_ref().is_none_or(|taking| taking.incoming.is_none()) {
-            self.memos.step(shards, &mut storage.parts);
-        }
         self.seek_space(shards, storage, at, out);
         self.step_parts(shards, storage, busy, at.now.monotonic_ns);
         // Once this start is over, the checkpoint before this one stays active.
@@ -492,8 +480,7 @@ impl Checkpoints {
         let outcomes_after = oldest.min(at.outcomes_held_after);
         let young = retention.first_of_outcomes(slot, outcomes_after);
         let first_read = young.into_iter().chain(outcomes.first_read()).min();
-        let first_of_part =
-            taking.parts.iter().filter_map(Part::first_segment).chain(taking.memos_from).min();
+        let first_of_part = taking.parts.iter().filter_map(Part::first_segment).min();
         let mut cuts = Vec::from([
             cut(stripes, retention.first_of_stripes(taking.log_from, unnamed)),
             cut(&outcomes.log, first_read),

@@ -162,11 +162,6 @@ impl Part {
         self.runs.as_ref()
     }
 
-    /// The late index has brought these in place of the bare ones.
-    pub(super) fn complete_runs(&mut self, whole: &Snapshot) {
-        self.runs = self.runs.as_ref().map(|runs| runs.completed_by(whole));
-    }
-
     /// Where the first record of its runs lies.
     pub(super) fn first_run_place(&self) -> Option<Place> {
         match &self.new_runs {

@@ -148,18 +148,6 @@ impl Offered {
             .for_each(|(part, shard)| part.runs = shard.store.take_listed_runs());
     }
 
-    /// The late index of this shard has brought these runs.
-    pub(super) fn complete(&mut self, shard: ShardId, whole: &Snapshot) {
-        for part in self.parts.iter_mut().filter(|part| part.head.shard == shard) {
-            part.runs = part.runs.as_ref().map(|runs| runs.completed_by(whole));
-        }
-    }
-
-    /// Whether this part cannot be cut into records yet (G49).
-    pub(super) fn awaits_index(&self, shard: ShardId) -> bool {
-        self.part(shard).and_then(|part| part.runs.as_ref()).is_some_and(|runs| runs.bare_runs() > 0)
-    }
-
     /// One that has become active.
     pub(super) fn new(slot: Slot, time: StreamTime, parts: Vec<OfferedPart>) -> Offered {
         Offered { slot, time, parts, keys_known: 0 }
@@ -334,13 +322,8 @@ impl Sending {
     }
 
     /// The next question for [`Sending::handle_wanted`], while the answers take little memory (E13).
-    pub(super) fn dequeue(&mut self, offered: &Offered) -> Option<Asked> {
-        self.queue
-            .pop_front_if(|asked| self.open_bytes < OPEN_BYTES_MAX && !offered.awaits_index(asked.shard))
-    }
-
-    pub(super) fn has_questions(&self) -> bool {
-        !self.queue.is_empty()
+    pub(super) fn dequeue(&mut self) -> Option<Asked> {
+        self.queue.pop_front_if(|_| self.open_bytes < OPEN_BYTES_MAX)
     }
 
     pub(super) fn has_ready(&self) -> bool {

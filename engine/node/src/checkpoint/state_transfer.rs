@@ -6,12 +6,9 @@
 //! checkpoint, and nothing else has to. What this replica promised and accepted is in its logs as before (R3).
 
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use assize_shards::LateIndex;
-use assize_shards::disk::Damage;
 use assize_shards::{PartRecord, Shard, Snapshot};
 use assize_wal::recovery::{KeysRecord, cover_keys};
 use assize_wal::{BlockBuffer, Log, OutcomeIndex, RecordLocation, RecordSequence};
@@ -24,7 +21,6 @@ use super::send::{Asked, Offered, OfferedPart};
 use super::{Checkpoints, Taking};
 use crate::federation::PartReceived;
 use crate::messages::{ActiveCheckpoint, Resumption, ToControl};
-use crate::notices::Notice;
 use crate::outbox::{Outbox, To};
 use crate::standing::Standing;
 use crate::storage::Storage;
@@ -54,30 +50,8 @@ impl Checkpoints {
         }
     }
 
-    /// The shard in this seat gets its late index. So do the checkpoints that list its bare runs, which can then go to
-    /// peers (G49).
-    pub(crate) fn handle_late_index(
-        &mut self,
-        seat: usize,
-        shards: &mut [Shard],
-        index: Result<Arc<LateIndex>, Damage>,
-    ) {
-        if let Ok(index) = &index {
-            for offered in [&mut self.offered].into_iter().chain(&mut self.reported) {
-                offered.complete(shards[seat].id(), &index.runs);
-            }
-            if let Some(taking) = &mut self.taking {
-                taking.parts[seat].complete_runs(&index.runs);
-            }
-        }
-        shards[seat].handle_late_index(index);
-    }
-
     /// A peer asks for a record of this replica's checkpoint.
-    pub(crate) fn give_part(&mut self, asked: Asked, out: &mut Outbox) {
-        if self.offered.awaits_index(asked.shard) && !self.sending.has_questions() {
-            out.notify(Notice::CopyWaits(asked.peer));
-        }
+    pub(crate) fn give_part(&mut self, asked: Asked) {
         self.sending.enqueue(asked);
     }
 
@@ -118,11 +92,11 @@ impl Checkpoints {
         at: &Standing,
         out: &mut Outbox,
     ) -> Option<(Asked, PartItem, Option<BlockBuffer>)> {
-        if at.quarantine.is_some() && self.sending.has_questions() {
-            // What lies here is worth nothing to anybody (C5).
-            self.offered = Offered::default();
-        }
-        while let Some(asked) = self.sending.dequeue(&self.offered) {
+        while let Some(asked) = self.sending.dequeue() {
+            if at.quarantine.is_some() {
+                // What lies here is worth nothing to anybody (C5).
+                self.offered = Offered::default();
+            }
             let ttl_ns = at.lifetimes.at(self.offered.time);
             let keys: &[KeysRecord] = self.known_keys.make_contiguous();
             self.sending.handle_wanted(

@@ -123,7 +123,7 @@ impl Core {
                 execution.take_event_differs(from, shard, (slot, index), &piece, at, out);
             }
             ShardMessage::PartWanted { slot, index } => {
-                checkpoints.give_part(Asked { peer: from, shard, slot, index }, out);
+                checkpoints.give_part(Asked { peer: from, shard, slot, index });
             }
             ShardMessage::Part(part) => {
                 checkpoints.take_part(from, execution.seat_of(shard), part);

@@ -101,7 +101,6 @@ impl Notice {
             Notice::CheckpointNeeded { .. } => ("checkpoint-needed", Level::Warning),
             Notice::TakingOver { .. } => ("taking-over", Level::Warning),
             Notice::CopyRefused(_) => ("copy-refused", Level::Warning),
-            Notice::CopyWaits(_) => ("copy-waits", Level::Warning),
             Notice::Rejoin(RejoinNotice::Waits(_)) => ("rejoining", Level::Warning),
             Notice::Rejoin(RejoinNotice::Ended) => ("rejoined", Level::Warning),
             Notice::LeaderStalled => ("leader-stalled", Level::Warning),

@@ -201,8 +201,6 @@ pub enum Notice {
     },
     /// The control core: this peer does not give a record of the checkpoint that is taken over (E17).
     CopyRefused(ReplicaId),
-    /// Any core: this peer wants a checkpoint that lists bare runs (G49).
-    CopyWaits(ReplicaId),
     /// The control core: another replica leads, or none that is heard; under this ballot.
     LeaderChanged {
         /// Who.

@@ -46,16 +46,8 @@ fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: 
 
 fn of_refused_copy(peer: ReplicaId) -> String {
     format!(
-        "replica {peer} does not give a record of its checkpoint. If its log says `copy-waits`, it still reads its \
-         index of old history: then wait. Otherwise it may have a bad block. The take-over asks again, and prefers \
-         another peer: start the replicas that are down. If all replicas have bad blocks, restore a backup"
-    )
-}
-
-fn of_waiting_copy(peer: ReplicaId) -> String {
-    format!(
-        "replica {peer} wants this replica's checkpoint, and must wait until the index of old history is read. \
-         Nothing is damaged"
+        "replica {peer} does not give a record of its checkpoint, and may have a bad block. The take-over asks again, \
+         and prefers another peer: start the replicas that are down. If all replicas have bad blocks, restore a backup"
     )
 }
 
@@ -205,7 +197,6 @@ fn text_of(notice: &Notice) -> String {
             "what is missing or damaged here cannot be made up from the peers' logs: taking over a checkpoint of one".into()
         }
         Notice::CopyRefused(peer) => of_refused_copy(*peer),
-        Notice::CopyWaits(peer) => of_waiting_copy(*peer),
         Notice::LeaderChanged { leader: Some(_), .. } => "a replica leads".into(),
         Notice::LeaderChanged { leader: None, .. } => "no leader is heard".into(),
         Notice::LeaderStalled => "nothing has moved for too long here: this replica gives up leading".into(),

@@ -17,7 +17,6 @@ use alloc::vec::Vec;
 use assize_wal::contents::headers_in;
 use assize_wal::log::{Listed, check_record};
 use assize_wal::salvage::{Salvage, copy};
-use assize_wal::tome::headers_in_tome;
 use assize_wal::{
     BLOCK_BYTES, Block, BlockBuffer, Entry, LogIdentity, OperationId, ReadRecord, RecordHeader,
     RecordLocation,
@@ -282,7 +281,8 @@ impl Job {
 fn is_confirmed(salvage: &Salvage, payload: &[u8], witnesses: Witnesses<'_>) -> bool {
     match salvage.header.entry {
         Entry::Contents { segment } => headers_in(&salvage.identity, segment, payload).is_some(),
-        Entry::Tome { first, next } => headers_in_tome(&salvage.identity, first..next, payload).is_some(),
+        // Nothing reads it.
+        Entry::Unused { .. } => true,
         entry => witnesses.confirm(entry, payload),
     }
 }

@@ -269,9 +269,6 @@ impl<T: Copy> Storage<T> {
         let outcomes: LogId = self.outcomes.log.identity().log;
         for log in self.logs_mut() {
             log.append_contents(if log.identity().log == outcomes { spare_bytes } else { u64::MAX });
-            if engine >= EngineVersion::V9 {
-                log.append_tome();
-            }
         }
     }
 

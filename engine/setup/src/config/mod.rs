@@ -484,7 +484,7 @@ impl Default for Log {
 }
 
 /// `[rehearsal]`: faults on purpose, to see what a cluster makes of a machine that goes wrong.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Rehearsal {
     /// Whether `assize serve --fault` may commit one.
@@ -493,23 +493,6 @@ pub struct Rehearsal {
     pub volatile_data: bool,
     /// Whether the journals may lie on any filesystem, where a power cut loses them.
     pub volatile_journals: bool,
-    /// A start leaves the index of history on the disk as if that history were so many times as long.
-    pub age_factor: u64,
-}
-
-impl Rehearsal {
-    fn check(&self, source: &Source) -> Result<(), ConfigError> {
-        match self.age_factor {
-            1..=1_000_000 => Ok(()),
-            found => Err(source.refuse("rehearsal.age_factor", found.to_string(), "1 to 1000000".to_owned())),
-        }
-    }
-}
-
-impl Default for Rehearsal {
-    fn default() -> Rehearsal {
-        Rehearsal { allow_faults: false, volatile_data: false, volatile_journals: false, age_factor: 1 }
-    }
 }
 
 /// `[outcomes]`: what the published outcomes hold.

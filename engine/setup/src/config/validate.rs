@@ -51,7 +51,6 @@ impl ConfigFile {
         self.check_ports_apart(has_peers)?;
         self.check_tls(agreed.map(|agreed| agreed.members(list).all))?;
         self.config.http.check(&self.source)?;
-        self.config.rehearsal.check(&self.source)?;
         self.check_kafka()?;
         self.check_limits(agreed)?;
         self.check_log(agreed.filter(|_| has_peers))

@@ -54,7 +54,7 @@ impl Messages {
         let mut coalesced = BTreeSet::new();
         for (to, message) in sent {
             self.seen += 1;
-            let Some(slot) = message.slot() else { continue };
+            let slot = message.slot();
             match message {
                 Exchange::Claim(claim) => {
                     let claimed = Claimed { names: claim.names().to_vec(), ..Claimed::default() };
@@ -68,7 +68,7 @@ impl Messages {
                         "shard {from} sends {message:?} to {to} twice"
                     );
                 }
-                Exchange::Share(_) | Exchange::Unsorted(_) | Exchange::Sorted(_) => {}
+                Exchange::Share(_) => {}
                 Exchange::Pieces(_) => {
                     assert!(self.away.remove(&(slot, *to, from, false)), "X15: pieces of no parcel")
                 }

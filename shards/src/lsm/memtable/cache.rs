@@ -50,8 +50,6 @@ pub(crate) struct Cache {
     pub(crate) unwarmed_through: Option<u32>,
     /// The records that `unwarmed` has looked at since the last checkpoint began.
     judged: Bits,
-    /// The records whose loads slots have claimed since then. Those loads count their `late_reads` themselves.
-    claimed: Bits,
     /// Clean records whose loads have found no row, not even a tombstone: a filter had matched falsely.
     pub(super) rowless: Bits,
     pool: Option<Arc<MemoryPool>>,
@@ -95,8 +93,6 @@ pub(crate) struct CacheCounts {
     pub(crate) newly_changed: u64,
     /// Records that slots have used, and that a replay would have to read although its start has warmed the cache.
     pub(crate) unwarmed: u64,
-    /// The further reads that a replay needs for both while its runs are bare (G46).
-    pub(crate) late_reads: u64,
     pub(crate) spills: u64,
     /// Of held turns, in plain events.
     pub(crate) held_work: u64,
@@ -132,7 +128,6 @@ impl Entities {
         if loads {
             self.set_mark(at, LOADING);
             self.cache.wanted.push_front(at);
-            self.cache.claimed.clear(at);
         }
         self.cache.notes[at as usize] = Note { batch: 0, check: self.check_of(at) };
     }
@@ -147,13 +142,10 @@ impl Entities {
         self.cache.wanted.rotate_left(new);
     }
 
-    /// A replay would repeat so many of the loads that were wanted last.
+    /// A replay would repeat so many more loads.
     #[inline]
     pub(crate) fn claim_loads(&mut self, count: usize) {
         self.cache.counts.claimed_loads += count as u64;
-        for at in self.cache.wanted.iter().take(count) {
-            self.cache.claimed.set(*at);
-        }
     }
 
     /// Whether a hint would find room, and the disk time for it.
@@ -185,7 +177,7 @@ impl Entities {
     /// The record of an entity that had none, if the runs may know it. It is loading then.
     #[inline(always)]
     pub(crate) fn reach_if_stored(&mut self, name: &Name, hash: u64) -> Option<u32> {
-        self.runs.may_have_or_record(name, hash).then_some(())?;
+        self.runs.may_have(name, hash).then_some(())?;
         let at: u32 = self.find_or_add(name);
         self.record_mut(at)[FLAGS] |= USED;
         Some(at)
@@ -206,9 +198,6 @@ impl Entities {
                 let has_row = self.record(at)[FLAGS] & HAS_ROW != 0;
                 let is_unwarmed = has_row && self.cache.notes[at as usize].batch <= unwarmed_through;
                 self.cache.counts.unwarmed += u64::from(is_unwarmed);
-                if is_unwarmed && !self.cache.claimed.has(at) {
-                    self.cache.counts.late_reads += self.runs.late_reads_max();
-                }
             }
         }
     }
@@ -216,7 +205,6 @@ impl Entities {
     /// A checkpoint begins, so each record counts again.
     pub(crate) fn forget_unwarmed(&mut self) {
         self.cache.judged = Bits::default();
-        self.cache.claimed = Bits::default();
     }
 
     /// Loads an entity of a shard that has run nothing yet, from its newest row (G31).
@@ -263,9 +251,6 @@ impl Entities {
         }
         match disk.unless_damaged(sought) {
             Some(Sought::Found(row)) => {
-                if self.cache.claimed.has(at) {
-                    self.cache.counts.late_reads += self.runs.note_found(&row.name(), &search);
-                }
                 self.install(at, row.state());
             }
             Some(Sought::Elsewhere) => self.go_on_loading(at, search, disk),
@@ -282,8 +267,6 @@ impl Entities {
                 self.install(at, state);
                 if !state.is_present() {
                     self.cache.rowless.set(at);
-                    let name = *self.name(at);
-                    self.runs.memos.add_absent(&name);
                 }
             }
         }
@@ -449,7 +432,7 @@ impl Entities {
     /// The budget has the memory of so many records from now on.
     pub(super) fn set_budget(&mut self, records: u32) {
         self.cache.budget = records;
-        self.runs.set_history_budget(u64::from(records) * self.stride as u64 / 2);
+        self.runs.history.set_budget(u64::from(records) * self.stride as u64 / 2, &self.runs.new.grain);
         self.fit_budget();
     }
 
@@ -464,7 +447,7 @@ impl Entities {
         self.cache.limit = fitted(budget);
         // Where all that the capacity allows fits, nothing is to go to the disk.
         self.cache.turns_at = fitted(if holds_capacity { budget } else { budget / 2 }).min(whole_max);
-        self.runs.batch_rows = (self.cache.limit / 8).max(1);
+        self.runs.changes.batch_rows = (self.cache.limit / 8).max(1);
     }
 
     /// Whether one more entity of a checkpoint has room.
@@ -480,7 +463,7 @@ impl Entities {
     /// hold may come back only after another shard has gone on.
     pub(crate) fn must_wait(&self, may_evict: bool) -> bool {
         let makes_room = || {
-            self.runs.sealed() > 0
+            self.runs.changes.sealed() > 0
                 || self.saving.is_some()
                 || self.is_spill_due()
                 || may_evict && self.is_eviction_due()
@@ -497,7 +480,7 @@ impl Entities {
     fn is_spill_due(&self) -> bool {
         let begins: bool = self.changed_records() >= self.cache.limit / 2 && !self.cache.spills_in_vain;
         let may: bool = self.saving.is_none() || canary::armed(Canary::SpillInCheckpoint);
-        self.cache.is_on && may && (self.cache.spill_left > 0 || begins && self.runs.sealed() < 2)
+        self.cache.is_on && may && (self.cache.spill_left > 0 || begins && self.runs.changes.sealed() < 2)
     }
 
     /// One step of a spill, which takes one batch of changed records that nobody has (G14). False if none is due.
@@ -509,7 +492,7 @@ impl Entities {
             (self.cache.spill_left, self.cache.spills_in_vain) = (self.fresh, true);
             self.cache.counts.spills += 1;
         }
-        let sealed: usize = self.runs.sealed();
+        let sealed: usize = self.runs.changes.sealed();
         for _ in 0..self.cache.spill_left.min(STEP_RECORDS) {
             let at: u32 = self.cache.spill_hand % self.fresh;
             (self.cache.spill_hand, self.cache.spill_left) = (at + 1, self.cache.spill_left - 1);
@@ -517,13 +500,13 @@ impl Entities {
                 self.take_row(at, false);
                 self.look_again();
             }
-            if self.runs.sealed() > sealed {
+            if self.runs.changes.sealed() > sealed {
                 self.cache.spill_left = 0;
                 break;
             }
         }
         if self.cache.spill_left == 0 {
-            self.runs.seal();
+            self.runs.changes.seal();
         }
         true
     }
@@ -531,7 +514,7 @@ impl Entities {
     fn is_eviction_due(&self) -> bool {
         let Cache { limit, timed, clean, passed, .. } = self.cache;
         self.records() > (limit - limit.div_ceil(8)).saturating_add(timed)
-            && (clean > self.runs.unwritten().0 || canary::armed(Canary::EvictedUnwritten))
+            && (clean > self.runs.changes.unwritten_rows() || canary::armed(Canary::EvictedUnwritten))
             && passed / 2 <= self.fresh
     }
 
@@ -560,7 +543,7 @@ impl Entities {
     }
 
     fn may_go(&self, at: u32) -> bool {
-        let is_written: bool = self.runs.has_landed(self.cache.notes[at as usize].batch)
+        let is_written: bool = self.cache.notes[at as usize].batch <= self.runs.changes.landed()
             || canary::armed(Canary::EvictedUnwritten);
         is_written && self.queue(at) == NOBODY && !self.is_loading(at) && !self.cache.pins.contains_key(&at)
     }
@@ -594,7 +577,8 @@ impl Entities {
 
     fn needs_memory(&self) -> bool {
         if self.cache.is_on {
-            self.records() >= self.cache.limit - self.cache.limit / 4 || self.runs.history_needs_memory()
+            self.records() >= self.cache.limit - self.cache.limit / 4
+                || self.runs.history.needs_memory(&self.runs.new.grain)
         } else {
             self.records() >= self.cache.turns_at && self.cache.turns_at < self.cache.whole_max
         }

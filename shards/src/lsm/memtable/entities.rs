@@ -287,7 +287,7 @@ impl Entities {
         let at: u32 = self.add_absent(name, hash);
         if self.cache.is_on {
             self.runs.prefetch(name, hash);
-            let loads = self.runs.may_have_or_record(name, hash);
+            let loads = self.runs.may_have(name, hash);
             self.begin_clean(at, loads);
         }
         at
@@ -414,7 +414,7 @@ impl Entities {
     /// Adds a record's row to the open batch, and returns the number of that.
     pub(super) fn give_row(&mut self, at: u32) -> u32 {
         let record = record_in(&self.chunks, self.stride, at);
-        self.runs.take(
+        self.runs.changes.take(
             name_in(record),
             resolved(State { mark: record[MARK], bytes: &record[STATE..] }, &self.overflow),
         )

@@ -79,7 +79,7 @@ impl Entities {
 
     /// Whether rows of a checkpoint wait for the disk.
     pub(crate) fn is_writing_checkpoint(&self) -> bool {
-        self.saving.is_some() && self.runs.sealed() > 0 || self.runs.history.is_writing_checkpoint()
+        self.saving.is_some() && self.runs.changes.sealed() > 0 || self.runs.history.is_writing_checkpoint()
     }
 
     /// One step of writing history. True if it did something.

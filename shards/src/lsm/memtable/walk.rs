@@ -9,8 +9,9 @@ impl Entities {
     /// The range that begins with these upper 32 bits of a hash, and has about so many `entities`.
     pub(crate) fn range_from(&self, from: u32, entities: u32) -> RangeInclusive<u64> {
         // An index that has emptied still takes its time.
-        let all: u64 = (u64::from(self.records()) + self.runs.rows() + self.runs.history.unwritten_count())
-            .max(u64::from(self.index.positions()) / 64);
+        let all: u64 =
+            (u64::from(self.records()) + self.runs.now().rows() + self.runs.history.unwritten_count())
+                .max(u64::from(self.index.positions()) / 64);
         let width: u64 = ((u64::from(entities) << 32) / all.max(1)).max(1);
         let last: u64 = (u64::from(from) + width - 1).min(u32::MAX.into());
         u64::from(from) << 32..=last << 32 | u64::from(u32::MAX)

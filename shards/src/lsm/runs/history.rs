@@ -6,17 +6,14 @@
 //!
 //! Invariants:
 //! * no entity has two rows in the batches and the runs of history together;
-//! * the filter has the fingerprint of each of those rows, unless its run is bare;
-//! * a row is in the sum of entities from when the writer has got it;
-//! * one shard at a time sorts for it, so the sections come back in order.
+//! * the filter has the fingerprint of each of those rows;
+//! * a row is in the sum of entities from when the writer has got it.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
-use assize_wire::ShardId;
 use assize_wire::canary::{self, Canary};
 use assize_wire::checkpoint::SumDigest;
 
@@ -26,8 +23,7 @@ use super::prints::{Print, SECTIONS};
 use super::range::Snapshot;
 use super::row::{Order, Row, Tags, sum_of};
 use super::run::Run;
-use super::sorting::{Sorted, Unsorted};
-use super::writer::{Finishing, Writer};
+use super::writer::{Finishing, NewRuns, Writer};
 use crate::Name;
 use crate::grain::Grain;
 use crate::job::Job;
@@ -42,10 +38,8 @@ pub(crate) struct History {
     tags: Tags,
     /// Rows that it has got since the start.
     pub(crate) appended: u64,
-    /// Those of them that other shards have sorted.
-    pub(crate) sorted_elsewhere: u64,
     /// Bytes at which a batch is full.
-    pub(super) batch_bytes: u64,
+    batch_bytes: u64,
     batches: Batches,
     /// Batches that have become runs.
     landed: u64,
@@ -55,8 +49,6 @@ pub(crate) struct History {
     pub(super) writer: Option<Writer>,
     /// Its sections below this one are with the writer, and in the sum of entities.
     given: usize,
-    /// Those behind them that another shard sorts.
-    sorting: Option<Sorting>,
     /// What is left of the last batch that became a run. Fresh memory would cost a page fault for every few rows.
     spare: HistoryBatch,
 }
@@ -65,19 +57,8 @@ pub(crate) struct History {
 #[derive(Debug, Default)]
 struct Batches {
     /// The oldest first. They take no more rows.
-    sealed: VecDeque<Arc<HistoryBatch>>,
+    sealed: VecDeque<HistoryBatch>,
     open: Option<HistoryBatch>,
-}
-
-/// Another shard sorts the rest of the first batch (G37).
-#[derive(Debug)]
-struct Sorting {
-    by: ShardId,
-    /// It has got the sections below this one.
-    sent: usize,
-    /// So many parts are under way, or wait in `back`.
-    parts: usize,
-    back: VecDeque<Sorted>,
 }
 
 /// The filter that a start makes for its runs of history. It stands apart, so the shard can take up its keys meanwhile.
@@ -125,27 +106,19 @@ impl History {
         }
         self.appended += 1;
         self.tags.add(name);
-        self.add_print(print, runs);
-    }
-
-    #[inline(always)]
-    fn add_print(&mut self, print: Print, runs: &Snapshot) {
         if !self.filter.add(print) {
             self.refill_filter(part_of(print), runs);
         }
     }
 
-    /// The late index has brought a filter for the runs `of_start`. No run is bare `now`.
-    pub(super) fn replace_filter(&mut self, new: NewFilter, of_start: &Snapshot, now: &Snapshot) {
-        assert_eq!(new.runs, of_start.history, "G25: the filter of a late index lacks rows");
-        self.filter = new.filter;
-        let is_newer = |run: &&Arc<Run>| of_start.of_history().iter().all(|old| old.id != run.id);
-        let newer = now.with(now.of_history().iter().filter(is_newer).cloned().collect());
-        for section in 0..SECTIONS {
-            for bits in bits_of(section, &self.batches, &newer).collect::<Vec<u32>>() {
-                self.add_print(Print { section, bits }, now);
-            }
-        }
+    /// Two batches may take so many bytes together. Very small ones would make too many runs.
+    pub(crate) fn set_budget(&mut self, bytes: u64, grain: &Grain) {
+        self.batch_bytes = (bytes / 2).max(BATCH_BYTES_MIN).min(grain.history_bytes);
+    }
+
+    /// Whether a larger budget would soon make a larger batch.
+    pub(crate) fn needs_memory(&self, grain: &Grain) -> bool {
+        self.batch_bytes < grain.history_bytes && self.unwritten_bytes() >= self.batch_bytes / 2
     }
 
     /// A start has taken up these runs, and has made their filter.
@@ -180,7 +153,7 @@ impl History {
         self.filter.prefetch(Print::of(hash));
     }
 
-    /// False if the entity has no row in the batches, and none in those runs of history that are not bare.
+    /// False if the entity has no row in the batches, and none in the runs of history.
     #[inline(always)]
     pub(super) fn may_have(&self, name: &Name, hash: u64, runs: &Snapshot) -> bool {
         self.passes_filter(name, hash) && self.has_print(name, hash, runs)
@@ -257,6 +230,7 @@ impl History {
 
     /// All rows so far belong to the checkpoint that begins, and no later ones (G26).
     pub(crate) fn begin_checkpoint(&mut self) {
+        assert!(self.of_checkpoint.is_none(), "G26: a checkpoint begins within another one");
         self.batches.seal();
         self.of_checkpoint = Some(self.batches.sealed.len());
     }
@@ -275,79 +249,40 @@ impl History {
         self.of_checkpoint = None;
     }
 
-    /// One step of the oldest batch. `begin` makes the writer for so many rows.
-    pub(super) fn write(
-        &mut self,
-        order: Order,
-        begin: impl FnOnce(u64) -> Writer,
-        disk: &mut Disk,
-    ) -> Writing {
+    /// One step of the oldest batch.
+    pub(super) fn write(&mut self, order: Order, new: &mut NewRuns, disk: &mut Disk) -> Writing {
         let is_held = self.has_written_checkpoint() && !canary::armed(Canary::LaterHistoryListed);
         let Some(batch) = self.batches.sealed.front().filter(|_| !is_held) else {
             return Writing::Waits;
         };
-        let writer = self.writer.get_or_insert_with(|| begin(batch.rows));
+        let writer = self.writer.get_or_insert_with(|| new.begin_history(batch.rows, false));
         if !writer.has_room(disk) {
             return Writing::Waits;
         }
         if self.given < SECTIONS {
-            let Some(sorting) = &mut self.sorting else {
-                let sections = batch.sections_from(self.given, STEP_ROWS);
-                self.given = sections.end;
-                let rows = batch.sorted_rows(sections, order);
-                rows.iter().for_each(|(hash, row)| writer.push(*hash, *row, disk));
-                return Writing::Moved(sum_of(rows.into_iter().map(|(_, row)| row)));
-            };
-            let Some(sorted) = sorting.back.pop_front() else { return Writing::Waits };
-            assert_eq!(sorted.sections.start, self.given, "G37: {sorted:?} come out of order");
-            self.given = sorted.sections.end;
-            sorting.parts -= 1;
-            sorted.rows().for_each(|(hash, row)| writer.push(hash, row, disk));
-            return Writing::Moved(sorted.sum);
+            let sections = batch.sections_from(self.given, STEP_ROWS);
+            self.given = sections.end;
+            let rows = batch.sorted_rows(sections, order);
+            rows.iter().for_each(|(hash, row)| writer.push(*hash, *row, disk));
+            return Writing::Moved(sum_of(rows.into_iter().map(|(_, row)| row)));
         }
         match writer.finish(disk) {
             Finishing::Waits => Writing::Waits,
             Finishing::Moved => Writing::Moved(SumDigest::EMPTY),
             Finishing::Done(run) => {
+                assert_eq!(run.shape.rows, batch.rows, "G24: a batch of history has two rows of one entity");
                 self.forget_first();
                 Writing::Done(run)
             }
         }
     }
 
-    /// The next sections that another shard is to sort, and that shard. `sorter` may name one for a batch whose
-    /// writing has not begun.
-    pub(super) fn poll_unsorted(
-        &mut self,
-        order: Order,
-        grain: &Grain,
-        sorter: impl FnOnce() -> Option<ShardId>,
-    ) -> Option<(ShardId, Unsorted)> {
-        let batch = self.batches.sealed.front()?;
-        if self.sorting.is_none() && self.writer.is_none() && !self.has_written_checkpoint() {
-            self.sorting = sorter().map(|by| Sorting { by, sent: 0, parts: 0, back: VecDeque::new() });
-        }
-        let sorting =
-            self.sorting.as_mut().filter(|sorting| sorting.sent < SECTIONS && sorting.parts < PARTS_MAX)?;
-        let sections = batch.sections_from(sorting.sent, grain.unsorted_rows());
-        sorting.sent = sections.end;
-        sorting.parts += 1;
-        Some((sorting.by, Unsorted { batch: Arc::clone(batch), sections, order }))
-    }
-
-    /// Such sections are back.
-    pub(crate) fn take_sorted(&mut self, sorted: Sorted) {
-        self.sorted_elsewhere += sorted.count();
-        self.sorting.as_mut().expect("G37: they were sent").back.push_back(sorted);
-    }
-
     /// The first batch has become a run.
     fn forget_first(&mut self) {
-        let written = self.batches.sealed.pop_front().and_then(Arc::into_inner);
+        let written = self.batches.sealed.pop_front();
         self.spare = written.map(HistoryBatch::emptied).unwrap_or_default();
         self.writer = None;
         self.given = 0;
-        self.sorting = None;
         self.landed += 1;
         self.of_checkpoint = self.of_checkpoint.map(|batches| batches.saturating_sub(1));
         if self.unwritten_bytes() >= self.batch_bytes {
@@ -360,7 +295,7 @@ impl History {
     }
 
     /// Whether this section of the filter has all its fingerprints (G19). None behind the last section.
-    pub(super) fn is_section_intact(&self, section: usize, runs: &Snapshot) -> Option<bool> {
+    pub(crate) fn is_section_intact(&self, section: usize, runs: &Snapshot) -> Option<bool> {
         let is_there = |bits| self.filter.may_have(Print { section, bits });
         (section < SECTIONS && self.is_used()).then(|| bits_of(section, &self.batches, runs).all(is_there))
     }
@@ -372,10 +307,6 @@ impl History {
         assert!(self.of_checkpoint <= Some(sealed), "G26: a batch of the checkpoint takes more rows");
         assert!(self.writer.is_none() || sealed > 0, "a run of history is written of no batch");
         assert!(self.writer.is_some() || self.given == 0, "rows of history were given to no writer");
-        if let Some(Sorting { sent, parts, back, .. }) = &self.sorting {
-            assert!(sealed > 0 && back.len() <= *parts, "G37: more is back than was sent");
-            assert_eq!(*parts == 0, *sent == self.given, "G37: {parts} parts are under way");
-        }
     }
 
     /// A rehearsed fault: the filter forgets this hash.
@@ -388,7 +319,7 @@ impl History {
 impl Batches {
     /// The oldest first.
     fn iter(&self) -> impl Iterator<Item = &HistoryBatch> {
-        self.sealed.iter().map(Arc::as_ref).chain(&self.open)
+        self.sealed.iter().chain(&self.open)
     }
 
     /// No batch takes more rows.
@@ -396,7 +327,7 @@ impl Batches {
     fn seal(&mut self) {
         if let Some(mut open) = self.open.take() {
             open.list();
-            self.sealed.push_back(Arc::new(open));
+            self.sealed.push_back(open);
         }
     }
 }
@@ -425,5 +356,4 @@ fn bits_of(section: usize, batches: &Batches, runs: &Snapshot) -> impl Iterator<
 /// Rows that one step gives the writer, about (X12).
 const STEP_ROWS: usize = 1024;
 
-/// So many parts of a batch may be with the shard that sorts them, or back from it.
-const PARTS_MAX: usize = 8;
+const BATCH_BYTES_MIN: u64 = 2 << 20;

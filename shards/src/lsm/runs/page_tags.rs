@@ -62,6 +62,6 @@ mod tests {
     #[test]
     fn g43_each_page_of_a_run_without_tags_is_chosen() {
         let wanted = TagBits::default().of(Tags::of(&core::array::from_fn(|tag| tag == 3)));
-        assert!(PageList::zeroed(0..1, false).has_bits(0, wanted));
+        assert!(PageList::zeroed(1, false).has_bits(0, wanted));
     }
 }

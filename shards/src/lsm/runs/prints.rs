@@ -78,28 +78,9 @@ impl Prints {
         }
     }
 
-    /// A bare run has none.
     #[inline]
     pub(super) fn of_section(&self, section: usize) -> &[u32] {
-        match self.starts.get(section..=section + 1) {
-            Some(&[start, end]) => &self.bits[start as usize..end as usize],
-            _ => &[],
-        }
-    }
-
-    /// Tells `take` the [words](word_of) from the place `from` on, as far as their hashes have no higher top 32 bits
-    /// than these. Returns the place behind them.
-    #[inline]
-    pub(super) fn words_through(&self, from: usize, top: u32, mut take: impl FnMut(u32)) -> usize {
-        let last = Print::of(u64::from(top) << 32 | u64::from(u32::MAX));
-        let start = self.starts[last.section] as usize;
-        let end = self.starts[last.section + 1] as usize;
-        let mut at = from;
-        while at < start || at < end && self.bits[at] <= last.bits {
-            take(self.bits[at] << u8::BITS | u32::from(self.next_bytes[at]));
-            at += 1;
-        }
-        at
+        &self.bits[self.starts[section] as usize..self.starts[section + 1] as usize]
     }
 
     /// A search misses the cache twice, here and in [`Prints::prefetch_bits`].
@@ -126,14 +107,9 @@ impl Prints {
     }
 }
 
-/// What an atlas keeps of a hash: the lowest 32 of the 51 bits that a run knows.
-pub(super) fn word_of(hash: u64) -> u32 {
-    (hash >> (32 - SECTION_BITS - u8::BITS)) as u32
-}
-
 #[inline]
 fn next_byte_of(hash: u64) -> u8 {
-    word_of(hash) as u8
+    (hash >> (32 - SECTION_BITS - u8::BITS)) as u8
 }
 
 const SECTION_BITS: u32 = 11;

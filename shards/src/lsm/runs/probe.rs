@@ -30,14 +30,14 @@ pub fn probe_run(page_records: u8, summary: &[u8], page: &[u8], hash: u64) -> Op
     let listed = ListedRun { id: 1, page_records: page_records.into(), records };
     let places = (0..records).map(|_| Place { log: 0, offset: 0, bytes: 0 }).collect();
     let read = |_| Ok::<Vec<u8>, Infallible>(pieces.next().unwrap_or_default().to_vec());
-    let mut run: Run = Run::restore(listed, places, read).ok()?.ok()?;
+    let mut run: Run = Run::restore(listed, places, read).ok()?.ok()??;
     let summary: Vec<u8> = (0..run.pieces()).flat_map(|number| run.piece(number)).collect();
 
     let mut block: Vec<u8> = [&[0; HEADER_BYTES], page].concat();
     block.resize(BLOCK_BYTES, 0);
     run.page_list.checks.fill(check_of_page(&block[HEADER_BYTES..]));
     let mut pages: Range<usize> = run.page_list.pages_of(&(hash..=hash));
-    let last: Option<usize> = pages.next_back().filter(|_| run.atlas_kind().is_none() && run.matches(hash));
+    let last: Option<usize> = pages.next_back().filter(|_| run.matches(hash));
     let whole: Option<usize> =
         last.filter(|at| run.page_list.check(*at, run.place_of(&(*at..at + 1)), &block).is_ok());
     let rows: Option<Vec<u8>> = whole.map(|_| {

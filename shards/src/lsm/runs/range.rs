@@ -9,7 +9,7 @@ use assize_wire::checkpoint::SumDigest;
 
 use super::reading::RangeRead;
 use super::row::{Order, Row, Tags, sum_of};
-use super::run::{AtlasKind, Run};
+use super::run::Run;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, Place};
 
 /// A shard's runs at one moment: those of history, and then the others, the oldest first. They never change, so anybody
@@ -21,50 +21,41 @@ pub struct Snapshot {
     pub(super) history: usize,
     /// Of all the others.
     pub(super) changed_tags: Tags,
-    /// Of the bare runs (G46).
-    pub(super) bare_tags: Tags,
-    pub(super) atlases: Arc<[Arc<Run>]>,
     pub(crate) order: Order,
-    pub(super) range_pages: u32,
+    range_pages: u32,
 }
 
 impl Snapshot {
+    pub(super) fn empty(order: Order, range_pages: u32) -> Snapshot {
+        Snapshot { runs: Arc::new([]), history: 0, changed_tags: Tags::default(), order, range_pages }
+    }
+
     /// Other runs of the same shard.
     pub(crate) fn with(&self, runs: Arc<[Arc<Run>]>) -> Snapshot {
         let history = runs.partition_point(|run| run.is_history());
+        assert!(!runs[history..].iter().any(|run| run.is_history()), "G24: history would hide a change");
         let mut changed_tags = Tags::default();
         runs[history..].iter().for_each(|run| changed_tags.join(run.shape.tags));
-        let mut bare_tags = Tags::default();
-        runs.iter().filter(|run| run.is_bare).for_each(|run| bare_tags.join(run.shape.tags));
-        Snapshot { runs, history, changed_tags, bare_tags, atlases: Arc::clone(&self.atlases), ..*self }
+        Snapshot { runs, history, changed_tags, ..*self }
     }
 
-    /// The same where each bare run is replaced by the one of these that has its id.
-    #[must_use]
-    pub fn completed_by(&self, whole: &Snapshot) -> Snapshot {
-        let whole = &whole.runs;
-        let complete = |run: &Arc<Run>| match run.is_bare {
-            true => {
-                whole.iter().find(|other| other.id == run.id).expect("G46: each bare run was read").clone()
-            }
-            false => Arc::clone(run),
-        };
-        self.with(self.runs.iter().map(complete).collect())
+    /// The same runs, for somebody who sees to their segments himself. A clone would keep them (G16).
+    pub(crate) fn unpinned(&self) -> Snapshot {
+        self.with(self.runs[..].into())
     }
 
-    /// How many of its runs are bare (G46).
-    #[must_use]
-    pub fn bare_runs(&self) -> usize {
-        self.runs.iter().filter(|run| run.is_bare).count()
+    pub(super) fn has(&self, run: &Run) -> bool {
+        self.runs.iter().any(|own| own.id == run.id)
     }
 
-    pub(crate) fn atlases_of(&self, kind: AtlasKind) -> impl Iterator<Item = &Arc<Run>> {
-        self.atlases.iter().filter(move |atlas| atlas.atlas_kind() == Some(kind))
+    /// Whether a run has an id with one of these top bytes.
+    pub(crate) fn has_any(&self, tags: Tags) -> bool {
+        self.runs.iter().any(|run| run.shape.tags.meets(tags))
     }
 
-    /// The runs, and then the atlases.
-    pub(crate) fn stored(&self) -> impl Iterator<Item = &Arc<Run>> {
-        self.runs.iter().chain(self.atlases.iter())
+    /// Rows of all runs.
+    pub(crate) fn rows(&self) -> u64 {
+        self.runs.iter().map(|run| run.shape.rows).sum()
     }
 
     pub(super) fn of_history(&self) -> &[Arc<Run>] {
@@ -104,19 +95,18 @@ impl Snapshot {
     /// Where the first of its records lies.
     #[must_use]
     pub fn first_place(&self) -> Option<Place> {
-        self.stored().map(|run| run.records.of(0)).min()
+        self.runs.iter().map(|run| run.records[0]).min()
     }
 
     /// Whether its summaries know that this is not the payload of a run's record (E8).
     #[must_use]
     pub fn refutes(&self, run: u64, number: u64, payload: &[u8]) -> bool {
-        self.stored().any(|listed| listed.refutes(run, number, payload))
+        self.runs.iter().any(|listed| listed.refutes(run, number, payload))
     }
 
     /// Ranges of a few pages each, which together have all hashes. Many runs of history make a range larger, but not
-    /// beyond so many bytes. Only page lists can promise that, so no run may be bare.
+    /// beyond so many bytes.
     pub fn ranges(&self, bytes_max: u64) -> impl Iterator<Item = RangeInclusive<u64>> {
-        assert_eq!(self.bare_runs(), 0, "G49: ranges of bare runs have no bound");
         let pages_max = bytes_max / BLOCK_BYTES as u64;
         let room = pages_max.saturating_sub(self.runs.len() as u64);
         let pages_min = u64::from(self.range_pages).min(pages_max / 2);
@@ -145,14 +135,10 @@ impl Snapshot {
         u64::from(self.range_pages).max(2 * self.history as u64)
     }
 
-    /// Each run has its share of so many pages in it, and at most two more. A bare run has about its share, because
-    /// hashes are spread evenly.
+    /// Each run has its share of so many pages in it, and at most two more.
     fn range_of(&self, from: u64, pages: u64) -> RangeInclusive<u64> {
         let all: u64 = self.runs.iter().map(|run| run.shape.pages).sum::<u64>().max(1);
         let ends = self.runs.iter().filter_map(|run| {
-            if run.is_bare {
-                return from.checked_add((u64::MAX / all).checked_mul(pages)?);
-            }
             let firsts = &run.page_list.firsts;
             let share = (pages * run.shape.pages / all) as usize;
             firsts.get(firsts.partition_point(|first| *first <= from) + share).copied()
@@ -171,12 +157,10 @@ impl Snapshot {
     pub(crate) fn read_tagged(&self, from: u64, tags: Tags) -> RangeRead {
         let tagged = self.with(self.runs.iter().filter(|run| run.shape.tags.meets(tags)).cloned().collect());
         let wanted_pages = tagged.pages_of_range();
-        // One entry of a guide stands for many pages, so a step can pass over far more of them.
-        let steps = if tagged.bare_runs() > 0 { TAGGED_RANGE_STEPS.pow(2) } else { TAGGED_RANGE_STEPS };
         let mut pages = wanted_pages;
         loop {
             let range = RangeRead::new(tagged.clone(), tagged.range_of(from, pages), Some(tags));
-            if 2 * range.expected_pages() >= wanted_pages || pages >= steps * wanted_pages {
+            if 2 * range.pages() >= wanted_pages || pages >= TAGGED_RANGE_STEPS * wanted_pages {
                 return range;
             }
             pages *= 4;

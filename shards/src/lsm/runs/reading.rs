@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 use core::ops::{Range, RangeInclusive};
 
-use super::page_list::PageList;
 use super::range::Snapshot;
 use super::row::{Order, Row, Tags};
 use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, DiskRead, Place, Ticket};
@@ -13,80 +12,47 @@ use crate::lsm::disk::{BLOCK_BYTES, Damage, Disk, DiskRead, Place, Ticket};
 pub struct RangeRead {
     snapshot: Snapshot,
     hashes: RangeInclusive<u64>,
-    /// It may skip the pages that have no id with one of these top bytes.
-    tags: Option<Tags>,
+    /// By run, and then by page. So an entity's newest row comes last.
     spans: Vec<Span>,
     /// So many of them were asked for, and so many have come.
     asked: usize,
     filled: usize,
-    /// Those of bare runs that have come (G49).
-    folios: Vec<PageList>,
 }
 
 /// Pages of one record.
 #[derive(Debug)]
 struct Span {
     run: usize,
-    listed_in: ListedIn,
     page: usize,
     place: Place,
-    /// It stays empty for folios.
     blocks: Vec<u8>,
 }
 
-/// Which page list has the pages of a span.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ListedIn {
-    PageList,
-    Guide,
-    /// By its place in the range's list.
-    Folio(usize),
-}
-
 impl RangeRead {
+    /// With `tags`, it may skip the pages that have no id with one of those top bytes.
     pub(super) fn new(snapshot: Snapshot, hashes: RangeInclusive<u64>, tags: Option<Tags>) -> RangeRead {
-        let mut range =
-            RangeRead { snapshot, hashes, tags, spans: Vec::new(), asked: 0, filled: 0, folios: Vec::new() };
-        for run in 0..range.snapshot.runs.len() {
-            range.add_spans(
-                run,
-                if range.snapshot.runs[run].is_bare { ListedIn::Guide } else { ListedIn::PageList },
-            );
+        assert!(!hashes.is_empty(), "the range {hashes:?} has no hash");
+        let mut spans = Vec::new();
+        for (at, run) in snapshot.runs.iter().enumerate() {
+            let wanted = tags.map(|tags| run.tag_bits.of(tags));
+            let is_chosen = |page: &usize| wanted.is_none_or(|wanted| run.page_list.has_bits(*page, wanted));
+            let Range { mut start, end } = run.page_list.pages_of(&hashes);
+            while let Some(page) = (start..end).find(is_chosen) {
+                let chosen = (page..end).take(run.shape.record_pages as usize).take_while(is_chosen).count();
+                let place = run.place_of(&(page..page + chosen));
+                spans.push(Span { run: at, page, place, blocks: Vec::new() });
+                start = page + place.bytes as usize / BLOCK_BYTES;
+            }
         }
-        range
+        RangeRead { snapshot, hashes, spans, asked: 0, filled: 0 }
     }
 
-    fn page_list(&self, run: usize, listed_in: ListedIn) -> &PageList {
-        match listed_in {
-            ListedIn::PageList => &self.snapshot.runs[run].page_list,
-            ListedIn::Guide => &self.snapshot.runs[run].guide,
-            ListedIn::Folio(folio) => &self.folios[folio],
-        }
+    /// How many pages it reads.
+    pub(super) fn pages(&self) -> u64 {
+        self.spans.iter().map(|span| u64::from(span.place.bytes) / BLOCK_BYTES as u64).sum()
     }
 
-    fn add_spans(&mut self, run: usize, listed_in: ListedIn) {
-        let mut spans = core::mem::take(&mut self.spans);
-        let of = &self.snapshot.runs[run];
-        let page_list = self.page_list(run, listed_in);
-        let wanted = self.tags.map(|tags| of.tag_bits.of(tags));
-        let is_chosen = |page: &usize| wanted.is_none_or(|wanted| page_list.has_bits(*page, wanted));
-        let Range { mut start, end } = page_list.pages_of(&self.hashes);
-        while let Some(page) = (start..end).find(is_chosen) {
-            let chosen = (page..end).take(of.shape.record_pages as usize).take_while(is_chosen).count();
-            let place = of.place_of(&(page..page + chosen));
-            spans.push(Span { run, listed_in, page, place, blocks: Vec::new() });
-            start = page + place.bytes as usize / BLOCK_BYTES;
-        }
-        self.spans = spans;
-    }
-
-    /// About how many pages it will read.
-    pub(super) fn expected_pages(&self) -> u64 {
-        let weight = |span: &Span| if span.listed_in == ListedIn::Guide { PAGES_FOR_A_FOLIO } else { 1 };
-        self.spans.iter().map(|span| weight(span) * u64::from(span.place.bytes) / BLOCK_BYTES as u64).sum()
-    }
-
-    /// The next blocks that it needs, with their number. After a folio has come, it may need more.
+    /// The next blocks that it needs, with their number.
     pub fn poll_wanted(&mut self) -> Option<(usize, Place)> {
         let place = self.spans.get(self.asked)?.place;
         self.asked += 1;
@@ -104,17 +70,11 @@ impl RangeRead {
     /// # Errors
     /// [`Damage`] when they are not what was written.
     pub fn fill(&mut self, number: usize, blocks: Vec<u8>) -> Result<(), Damage> {
-        let Span { run, listed_in, page, place, .. } = self.spans[number];
-        self.page_list(run, listed_in).check(page, place, &blocks)?;
+        let span = &mut self.spans[number];
+        assert!(number < self.asked && span.blocks.is_empty(), "blocks {number} of a range come unasked");
+        self.snapshot.runs[span.run].page_list.check(span.page, span.place, &blocks)?;
+        span.blocks = blocks;
         self.filled += 1;
-        if listed_in != ListedIn::Guide {
-            self.spans[number].blocks = blocks;
-            return Ok(());
-        }
-        for (folio, block) in (page..).zip(blocks.chunks_exact(BLOCK_BYTES)) {
-            self.folios.push(self.snapshot.runs[run].folio(folio, block));
-            self.add_spans(run, ListedIn::Folio(self.folios.len() - 1));
-        }
         Ok(())
     }
 
@@ -141,10 +101,8 @@ impl RangeRead {
     /// The newest row of each entity with its hash, in order. Tombstones are among them.
     pub(crate) fn rows(&self) -> Vec<(u64, Row<'_>)> {
         assert!(self.is_whole(), "{} reads of a range have not come", self.spans.len() - self.filled);
-        let mut spans: Vec<&Span> = self.spans.iter().collect();
-        spans.sort_by_key(|span| (span.run, span.page));
         let mut rows: Vec<(u64, Row<'_>)> = Vec::new();
-        for block in spans.into_iter().flat_map(|span| span.blocks.chunks_exact(BLOCK_BYTES)) {
+        for block in self.spans.iter().flat_map(|span| span.blocks.chunks_exact(BLOCK_BYTES)) {
             let hashed = Row::all_of_block(block).map(|row| (self.snapshot.order.hash(&row.name()), row));
             rows.extend(hashed.filter(|(hash, _)| self.hashes.contains(hash)));
         }
@@ -163,16 +121,10 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    pub(crate) fn begin(range: RangeRead, disk: &mut Disk) -> Reading {
-        let mut reading = Reading { range, tickets: Vec::new(), repeated: None };
-        reading.ask(disk);
-        reading
-    }
-
-    fn ask(&mut self, disk: &mut Disk) {
-        while let Some((number, place)) = self.range.poll_wanted() {
-            self.tickets.push((number, disk.read(place, false)));
-        }
+    pub(crate) fn begin(mut range: RangeRead, disk: &mut Disk) -> Reading {
+        let wanted = core::iter::from_fn(|| range.poll_wanted());
+        let tickets = wanted.map(|(number, place)| (number, disk.read(place, false))).collect();
+        Reading { range, tickets, repeated: None }
     }
 
     /// Takes in what has come. True once all has.
@@ -189,7 +141,6 @@ impl Reading {
                 filled => _ = disk.unless_damaged(filled),
             }
         }
-        self.ask(disk);
         self.range.is_whole()
     }
 
@@ -235,6 +186,3 @@ impl Walk {
         }
     }
 }
-
-/// A range that skips pages expects to read so many for a folio that has one of its kinds.
-const PAGES_FOR_A_FOLIO: u64 = 8;

@@ -1,15 +1,16 @@
-//! A run on its way to the disk: rows into pages, pages into records, and then the folios and the summary.
+//! A run on its way to the disk: rows into pages, pages into records, and then the summary.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use super::atlas::{Atlas, Entry};
 use super::filter::Filter;
 use super::page_tags::TagBits;
 use super::prints::Prints;
 use super::row::{PAGE_BYTES, Row, check_of_page};
-use super::run::{AtlasKind, Member, Run, Shape};
+use super::run::Run;
+use super::shape::Shape;
+use super::version9;
 use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Disk, Place, Ticket};
 use crate::pieces;
@@ -19,8 +20,9 @@ use crate::pieces;
 pub(super) struct Writer {
     pub(super) run: Run,
     of_merge: bool,
-    is_history: bool,
     page_rows: u32,
+    /// Of the last row.
+    last_hash: u64,
     /// The record that is filled. Its last page begins at `page`, and has so many rows.
     record: Vec<u8>,
     page: usize,
@@ -43,48 +45,37 @@ pub(crate) struct NewRuns {
     pub(crate) grain: Grain,
     /// The next run gets the id above this one.
     pub(crate) last_id: u64,
-    /// Whether runs of changes tag their pages (G43). No program before version 9 reads such a run.
-    pub(crate) tags_pages: bool,
+    /// Whether a program of engine version 9 must be able to read them (G45).
+    pub(crate) is_for_version_9: bool,
 }
 
 impl NewRuns {
     /// A run of changes, whose filter is made for so many rows.
     pub(super) fn begin(&mut self, rows: u64, of_merge: bool) -> Writer {
-        let mut writer = self.begin_empty(of_merge);
+        let form = if self.is_for_version_9 { Shape::CHANGES_OF_VERSION_9 } else { Shape::CHANGES };
+        let mut writer = self.begin_empty(form, of_merge);
         writer.run.filter = Filter::for_rows(rows);
-        if self.tags_pages {
-            writer.run.shape.form = Shape::TAGGED;
-            writer.run.tag_bits = TagBits::zeroed();
-        }
+        writer.run.tag_bits = TagBits::zeroed();
         writer
     }
 
     /// A run of history, of so many rows.
     pub(super) fn begin_history(&mut self, rows: u64, of_merge: bool) -> Writer {
-        let mut writer = self.begin_empty(of_merge);
-        writer.is_history = true;
+        assert!(rows > 0, "G24: a run of history has rows");
+        let form = if self.is_for_version_9 { Shape::PLAIN } else { Shape::HISTORY };
+        let mut writer = self.begin_empty(form, of_merge);
         writer.run.prints = Prints::for_rows(rows as usize);
         writer
     }
 
-    /// Nothing waits for an atlas, so it is written as a merge is.
-    pub(super) fn begin_atlas(&mut self, kind: AtlasKind, members: Vec<Member>) -> Writer {
-        let mut writer = self.begin_empty(true);
-        writer.run.shape.form = kind as u32;
-        writer.run.shape.row_bytes = size_of_val(&members[..]) as u64;
-        writer.run.members = members;
-        writer
-    }
-
-    fn begin_empty(&mut self, of_merge: bool) -> Writer {
+    fn begin_empty(&mut self, form: u32, of_merge: bool) -> Writer {
         self.last_id += 1;
-        let pages_max = if self.tags_pages { u32::MAX } else { Grain::SMALL_RECORD_PAGES };
-        let shape = Shape { record_pages: self.grain.record_pages.min(pages_max), ..Shape::default() };
+        let shape = Shape { record_pages: self.grain.record_pages, form, ..Shape::default() };
         Writer {
-            run: Run { id: self.last_id, oldest_id: self.last_id, shape, ..Run::default() },
+            run: Run { id: self.last_id, shape, ..Run::default() },
             of_merge,
-            is_history: false,
             page_rows: self.grain.page_rows,
+            last_hash: 0,
             record: Vec::new(),
             page: 0,
             rows: 0,
@@ -99,7 +90,7 @@ impl Writer {
     pub(super) fn has_room(&mut self, disk: &mut Disk) -> bool {
         while let Some(place) = self.under_way.front().and_then(|ticket| disk.take_written(*ticket)) {
             self.under_way.pop_front();
-            self.run.records.push(place, 1);
+            self.run.records.push(place);
         }
         self.under_way.len() < 3 * self.flushed_together()
     }
@@ -111,11 +102,13 @@ impl Writer {
 
     /// Where its first record lies, once that is known here.
     pub(super) fn first_place(&self) -> Option<Place> {
-        self.run.records.get(0)
+        self.run.records.first().copied()
     }
 
     /// The next row, whose hash is not below any before it.
     pub(super) fn push(&mut self, hash: u64, row: Row<'_>, disk: &mut Disk) {
+        assert!(hash >= self.last_hash && !self.is_closed, "a row of run {} is late", self.run.id);
+        self.last_hash = hash;
         if self.rows > 0
             && (self.rows == self.page_rows || self.record.len() + row.0.len() > self.page + PAGE_BYTES)
         {
@@ -126,31 +119,17 @@ impl Writer {
         }
         self.record.extend_from_slice(row.0);
         self.rows += 1;
-        if self.is_history {
-            self.run.prints.push(hash);
-        } else {
-            self.run.filter.add(hash);
-            if let Some(bits) = self.run.page_list.tags.last_mut() {
+        match self.run.page_list.tags.last_mut() {
+            Some(bits) => {
                 *bits |= self.run.tag_bits.assign(&row.name());
+                self.run.filter.add(hash);
             }
+            // Only history is written without tags.
+            None => self.run.prints.push(hash),
         }
         self.run.shape.rows += 1;
         self.run.shape.row_bytes += row.0.len() as u64;
         self.run.shape.tags.add(&row.name());
-    }
-
-    /// The next bucket of an atlas, with so many entries on a page at most.
-    pub(super) fn push_bucket(&mut self, entries: &[Entry], page_entries: usize, disk: &mut Disk) {
-        let bucket = self.run.shape.rows;
-        for (at, entries) in
-            entries.chunks(page_entries).chain(entries.is_empty().then_some(entries)).enumerate()
-        {
-            self.begin_page(disk);
-            self.record.extend(Atlas(&self.run).encode(self.run.shape.pages as usize, entries));
-            self.run.shape.pages += 1;
-            self.run.overflows.extend((at > 0).then_some(bucket));
-        }
-        self.run.shape.rows += 1;
     }
 
     /// One step behind the last row.
@@ -161,18 +140,20 @@ impl Writer {
         if !core::mem::replace(&mut self.is_closed, true) {
             self.close();
         }
-        let folios = self.run.shape.folios();
-        let unwritten = folios.start + self.run.guide.firsts.len()..folios.end;
-        for folio in unwritten.clone().take(STEP_FOLIOS) {
-            self.push_folio(folio, disk);
+        let unwritten = self.run.shape.extra_pages() - self.run.extra_pages.firsts.len();
+        for _ in 0..unwritten.min(STEP_PAGES) {
+            self.begin_page(disk);
+            let Run { shape, page_list, extra_pages, .. } = &mut self.run;
+            version9::push_extra_page(shape, page_list, extra_pages, &mut self.record);
         }
-        if unwritten.len() > STEP_FOLIOS {
+        if unwritten > STEP_PAGES {
             return Finishing::Moved;
         }
         if !self.record.is_empty() {
             self.give_record(disk);
         }
-        let (given, all) = (self.run.piece_checks.len(), self.run.pieces());
+        let given = self.run.piece_checks.len();
+        let all = self.run.pieces();
         if given < all {
             let piece: Vec<u8> = self.run.piece(given);
             self.run.piece_checks.push(pieces::check_of(&piece));
@@ -196,22 +177,12 @@ impl Writer {
         if self.rows > 0 {
             self.end_page();
         }
-        if self.is_history {
+        if !self.run.shape.is_tagged() {
             self.run.prints.finish();
         }
         self.run.filter.finish();
         self.run.shape.filter_lines = self.run.filter.lines.len() as u64;
         self.run.page_list.shrink_to_fit();
-        self.run.guide.first_page = self.run.shape.folios().start;
-    }
-
-    fn push_folio(&mut self, page: usize, disk: &mut Disk) {
-        let folio = self.run.page_list.part(self.run.shape.pages_of_folio(page));
-        self.begin_page(disk);
-        self.record.extend([0; 2]);
-        self.record.extend(folio.arrays().concat());
-        let check = self.seal_page();
-        self.run.guide.add_folio(&folio, check);
     }
 
     fn begin_page(&mut self, disk: &mut Disk) {
@@ -227,8 +198,7 @@ impl Writer {
     fn begin_page_of_rows(&mut self, hash: u64, disk: &mut Disk) {
         self.begin_page(disk);
         self.record.extend([0; 2]);
-        let Run { id, shape, page_list, .. } = &mut self.run;
-        assert!(!self.is_closed && page_list.firsts.last() <= Some(&hash), "a row of run {id} is late");
+        let Run { shape, page_list, .. } = &mut self.run;
         page_list.firsts.push(hash);
         page_list.tags.extend(shape.is_tagged().then_some(0));
     }
@@ -236,16 +206,15 @@ impl Writer {
     fn end_page(&mut self) {
         let length = (self.record.len() - self.page - 2) as u16;
         self.record[self.page..][..2].copy_from_slice(&length.to_le_bytes());
-        let check = self.seal_page();
-        self.run.page_list.checks.push(check);
+        assert!(
+            self.record.len() <= self.page + PAGE_BYTES,
+            "a row of run {} outgrows its page",
+            self.run.id
+        );
+        self.record.resize(self.page + PAGE_BYTES, 0);
+        self.run.page_list.checks.push(check_of_page(&self.record[self.page..]));
         self.run.shape.pages += 1;
         self.rows = 0;
-    }
-
-    /// Returns its check.
-    fn seal_page(&mut self) -> u32 {
-        self.record.resize(self.page + PAGE_BYTES, 0);
-        check_of_page(&self.record[self.page..])
     }
 
     fn give_record(&mut self, disk: &mut Disk) {
@@ -254,14 +223,14 @@ impl Writer {
     }
 
     fn give(&mut self, payload: Vec<u8>, is_last: bool, disk: &mut Disk) {
-        let number: usize = self.run.records.count() + self.under_way.len();
+        let number: usize = self.run.records.len() + self.under_way.len();
         let flush: bool = is_last || (number + 1).is_multiple_of(self.flushed_together());
-        self.under_way.push_back(disk.write(self.of_merge, (self.run.id, number as u64), flush, payload));
+        self.under_way.push_back(disk.write(self.of_merge, self.run.id, number as u64, flush, payload));
     }
 }
 
 /// Pages of one flush, where the records are full.
 const FLUSHED_PAGES: u32 = 256;
 
-/// Folios that one step writes.
-const STEP_FOLIOS: usize = 16;
+/// Extra pages that one step writes.
+const STEP_PAGES: usize = 16;

@@ -47,7 +47,7 @@ fn old_shape() -> Shape {
 
 impl ClusterWorld {
     /// Three replicas with a checkpoint.
-    pub(super) fn aged(shape: Shape, seed: u64) -> ClusterWorld {
+    fn aged(shape: Shape, seed: u64) -> ClusterWorld {
         let mut options = ClusterOptions::calm(3, shape);
         (options.mix.accounts, options.mix.act_one_in, options.senders) = (60, 40, false);
         options.patience_ns = 60 * SECOND_NS;

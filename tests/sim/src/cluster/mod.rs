@@ -37,7 +37,7 @@ pub(crate) mod flooders;
 mod hand_overs;
 mod healing;
 pub mod health;
-pub(crate) mod late;
+pub(crate) mod history;
 mod library;
 mod liveness;
 mod member_cases;

@@ -40,8 +40,8 @@ pub enum Kind {
     Reach,
     /// Mostly the same, beside floods of reads and queries.
     Flood,
-    /// A bank that reaches, with much history that its starts leave bare.
-    Late,
+    /// A bank that reaches, with much history, many cold keys and many starts.
+    History,
     /// A cluster to which an author publishes modules.
     Modules,
     /// The same with sweeps, indexes and transactions.
@@ -74,7 +74,7 @@ impl Kind {
         (Kind::Journal, "journal"),
         (Kind::Reach, "reach"),
         (Kind::Flood, "flood"),
-        (Kind::Late, "late"),
+        (Kind::History, "history"),
         (Kind::Modules, "modules"),
         (Kind::Sweeps, "sweeps"),
         (Kind::SingleSwarm, "swarm"),

@@ -26,10 +26,10 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
         let kind = [Kind::Reach, Kind::Reach, Kind::Reach, Kind::Swarm, Kind::Memory][seed as usize % 5];
         return options(seed, kind).with_floods(&mut Random(seed ^ 0x00f1_00d0));
     }
-    if kind == Kind::Late {
+    if kind == Kind::History {
         // Those seeds of `Reach` have budgets: in a cluster, and at a single replica.
         let of_reach = 7 * seed + u64::from(!seed.is_multiple_of(4));
-        return options(of_reach, Kind::Reach).with_late_starts(&mut Random(seed ^ 0x1a7e));
+        return options(of_reach, Kind::Reach).with_history(&mut Random(seed ^ 0x1a7e));
     }
     if kind == Kind::Reach {
         let kinds = [

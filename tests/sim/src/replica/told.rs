@@ -77,7 +77,6 @@ impl Replica {
                 self.seen.taking_over += 1;
             }
             Notice::CopyRefused(_) => self.seen.copies_refused += 1,
-            Notice::CopyWaits(_) => self.seen.copies_waited += 1,
             Notice::Throttled(halvings) => self.seen.throttled += u64::from(halvings > 0),
             Notice::ClockLeapt { .. } => self.seen.leaps += 1,
             Notice::BlockRepaired { .. } => self.seen.repaired += 1,

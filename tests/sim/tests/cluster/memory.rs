@@ -26,9 +26,3 @@ fn a3_events_that_reach_come_to_the_same_wherever_their_entities_lie() {
         "the seeds do not reach everything: {all:?}"
     );
 }
-
-#[test]
-fn g37_events_come_to_the_same_where_another_core_sorts_the_history() {
-    let sorts_elsewhere = |seed| Kind::Reach.pass(seed).stored.sorted_elsewhere > 0;
-    assert!((7..200).any(sorts_elsewhere), "the seeds do not reach it");
-}

@@ -157,8 +157,7 @@ impl Rest {
     /// Builds the cores, which restores every shard, and reads what they were restored from.
     fn state(&self, device: &mut MemoryDevice, recovered: &Recovered) -> State {
         for core in 0..self.shape.cores() {
-            build_core(&self.shape, core, recovered, &self.superblock, device, &mut Vec::new())
-                .check_invariants();
+            build_core(&self.shape, core, recovered, &self.superblock, device).check_invariants();
         }
         let (mut entities, mut keys) = (BTreeMap::new(), BTreeMap::new());
         for part in &recovered.checkpoint.as_ref().unwrap().parts {

@@ -1,6 +1,5 @@
 //! One replica whose memory is another at each start (G1).
 
-use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::runner::{Kind, Run, STEPS, Summary};
 use assize_sim::options::Faults;
 use assize_sim::seeds::cases;
@@ -42,28 +41,7 @@ fn g15_a_power_cut_in_a_merge_loses_nothing() {
 }
 
 #[test]
-fn g46_g47_events_come_to_the_same_before_a_late_index_has_come() {
-    let mut met = Summary::default();
-    for seed in 0..100 {
-        met = met.and(Kind::Late.pass(seed));
-        if met.stored.bare_runs >= 100 && met.stored.bare_tables >= 20 {
-            return;
-        }
-    }
-    panic!("too little was bare: {}", met.stored);
-}
-
-#[test]
-fn g46_a_bare_table_that_cannot_be_read_is_made_anew_from_its_keys() {
-    assert_eq!(ClusterWorld::tables_decay_while_bare(1).replica().stored().damaged, 0);
-}
-
-#[test]
-fn g46_a_bare_run_whose_summary_cannot_be_read_is_damage() {
-    assert_eq!(ClusterWorld::runs_decay_while_bare(1).replica().stored().damaged, 1);
-}
-
-#[test]
-fn g49_a_peer_waits_for_the_late_index_and_then_takes_the_checkpoint_over() {
-    assert_eq!(ClusterWorld::rebuilt_beside_late_peers(1).cluster.replicas[2].seen.taken_over, 1);
+fn g24_g36_events_come_to_the_same_over_starts_with_much_history_and_many_cold_keys() {
+    let met = (0..cases(12)).map(|seed| Kind::History.pass(seed)).fold(Summary::default(), Summary::and);
+    assert!(met.stored.history_rows > 0 && met.stored.key_reads > 0, "not all is reached: {}", met.stored);
 }

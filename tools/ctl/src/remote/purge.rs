@@ -33,7 +33,7 @@ pub(crate) fn purge(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended
     }
     aside::say(format_args!(
         "purging through slot {slot}. Retries need its outcomes for one TTL, which is {} s. If the TTL was \
-         shortened lately, the old one counts. A replica that has just started first reads its index of old history",
+         shortened lately, the old one counts",
         ttl_ms.div_ceil(1000)
     ));
     let (order, began): (String, Instant) = (json!({"slot": slot}).to_string(), Instant::now());

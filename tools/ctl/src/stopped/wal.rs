@@ -122,10 +122,7 @@ fn described(entry: &Entry) -> (&'static str, Vec<(&'static str, Value)>) {
             ],
         ),
         Entry::Contents { segment } => ("contents", vec![("of_segment", json!(segment.0))]),
-        Entry::Memo { shard, slot } => ("memo", vec![("shard", json!(shard.0)), ("slot", json!(slot.0))]),
-        Entry::Tome { first, next } => {
-            ("tome", vec![("first_segment", json!(first.0)), ("next_segment", json!(next.0))])
-        }
+        Entry::Unused { .. } => ("unused", Vec::new()),
         Entry::Start => ("start", Vec::new()),
         Entry::Entities { slot, shard, number } => {
             ("entities", vec![("slot", json!(slot.0)), ("shard", json!(shard.0)), ("number", json!(number))])

@@ -1,22 +1,22 @@
 //! History beside a map: through changes, checkpoints, merges and starts.
 
-mod late;
 mod starts;
+mod version9;
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_wire::checkpoint::ListedRun;
-use assize_wire::{LogicVersions, ShardId, Slot};
+use assize_wire::{LogicVersions, Slot};
 use proptest::prelude::*;
 
 use super::{DOMAIN, name};
 use crate::budget::Budget;
 use crate::grain::Grain;
 use crate::lsm::disk::{BLOCK_BYTES, Damage, HEADER_BYTES, Place};
-use crate::lsm::runs::{NewFilter, Row, Run, Total, Unsorted};
+use crate::lsm::runs::{NewFilter, Row, Run, Total};
 use crate::state::State;
 use crate::{MemoryPool, Store};
 
@@ -29,10 +29,6 @@ struct Shelved {
     /// By run, each record with its payload.
     records: BTreeMap<u64, Vec<(Place, Vec<u8>)>>,
     slot: Slot,
-    /// The shard that sorts its history, and what that has not answered yet.
-    sorter: Option<ShardId>,
-    unsorted: VecDeque<Unsorted>,
-    memos: Vec<Vec<u8>>,
 }
 
 /// What a checkpoint has.
@@ -59,15 +55,8 @@ impl Shelved {
     fn new(grain: Grain) -> Shelved {
         let mut store = Store::new(100_000, 50, 1, Budget { entities: 16, grain, ..Budget::ALL });
         store.entities.turn_to_runs();
-        Shelved {
-            store,
-            log: Vec::new(),
-            records: BTreeMap::new(),
-            slot: Slot(1),
-            sorter: None,
-            unsorted: VecDeque::new(),
-            memos: Vec::new(),
-        }
+        store.entities.runs.new.is_for_version_9 = false;
+        Shelved { store, log: Vec::new(), records: BTreeMap::new(), slot: Slot(1) }
     }
 
     fn append(&mut self, run: u64, payload: Vec<u8>) -> Place {
@@ -103,20 +92,8 @@ impl Shelved {
         assert_eq!(self.store.poll_damage(), None);
     }
 
-    /// The shard that sorts answers one message, after the store has sent all that it may.
     fn tend_once(&mut self) -> bool {
-        let runs = &mut self.store.entities.runs;
-        self.unsorted
-            .extend(core::iter::from_fn(|| runs.poll_unsorted(|| self.sorter)).map(|(_, rows)| rows));
-        let has_sorted =
-            self.unsorted.pop_front().map(|rows| runs.history.take_sorted(rows.sort())).is_some();
-        let has_charted = runs.chart(true, &late::NoTables, &mut self.store.disk);
-        self.memos.extend(core::iter::from_fn(|| self.store.poll_memo()));
-        has_sorted
-            | has_charted
-            | self.store.entities.evict(|_, _, _| true)
-            | self.store.make_room(true)
-            | self.serve()
+        self.store.entities.evict(|_, _, _| true) | self.store.make_room(true) | self.serve()
     }
 
     fn check(&self) {
@@ -179,13 +156,16 @@ impl Shelved {
             let read = |place| {
                 records.iter().find(|record| record.0 == place).map(|record| record.1.clone()).ok_or(())
             };
-            entities.runs.push(
-                Run::restore(*run, records.iter().map(|record| record.0).collect(), read).unwrap().unwrap(),
-            );
+            let places = records.iter().map(|record| record.0).collect();
+            Run::restore(*run, places, read)
+                .unwrap()
+                .unwrap()
+                .into_iter()
+                .for_each(|run| entities.runs.restore(run));
         }
         let filter =
             NewFilter::make(entities.runs.now(), |jobs| jobs.into_iter().rev().for_each(|job| job()));
-        entities.runs.take_filter(filter);
+        entities.runs.restore_filter(filter);
         entities.restore_count(listed.total.count);
         entities.cache.sum.join(listed.total.sum);
         started
@@ -234,11 +214,11 @@ proptest! {
         history_bytes in prop_oneof![Just(1), Just(300), Just(1 << 20)],
         hash_mask in prop_oneof![Just(u64::MAX), Just(0xff << 56)],
         purged in 0usize..8,
-        sorter in proptest::option::of(Just(ShardId(1))),
+        switched in 0usize..8,
     ) {
         let (mut shelved, mut model) = (Shelved::new(grain(history_bytes, hash_mask)), Model::new());
-        shelved.sorter = sorter;
         for (round, steps) in steps.chunks(50).enumerate() {
+            shelved.store.entities.runs.new.is_for_version_9 = round < switched;
             let mut taking = None;
             for (at, (id, length, tends)) in steps.iter().enumerate() {
                 if at == 40 {
@@ -288,30 +268,6 @@ fn g24_g25_new_history_takes_no_record_and_no_read_and_an_old_row_takes_one_of_e
     assert!(counts.runs > 50, "G27: {} runs", counts.runs);
     assert_eq!(shelved.get(7), Some(vec![7; 9]));
     assert_eq!((shelved.store.counts().cached, shelved.store.counts().page_reads), (1, 1));
-}
-
-#[test]
-fn g37_a_run_has_the_same_bytes_whoever_sorts_it_and_its_rows_are_found_meanwhile() {
-    const ROWS: u128 = 12_000;
-    let model: Model = (0..ROWS).map(|id| (id, vec![id as u8; id as usize % 40])).collect();
-    let [alone, helped] = [None, Some(ShardId(1))].map(|sorter| {
-        let mut shelved = Shelved::new(Grain { page_rows: u32::MAX, ..grain(1 << 30, u64::MAX) });
-        shelved.sorter = sorter;
-        model.iter().for_each(|(id, state)| shelved.put(*id, Some(state)));
-        let count = shelved.begin_checkpoint();
-        let mut most_away = 0;
-        for id in (0..ROWS).step_by(500) {
-            shelved.tend_once();
-            most_away = most_away.max(shelved.unsorted.len());
-            shelved.store.check_invariants();
-            assert_eq!(shelved.get(id).as_ref(), model.get(&id));
-        }
-        assert_eq!(most_away, if sorter.is_some() { 7 } else { 0 }, "eight are sent, and one is answered");
-        assert_eq!(shelved.end_checkpoint(count).total, total_of(&model));
-        shelved
-    });
-    assert_eq!([&alone, &helped].map(|shelved| shelved.store.counts().sorted_elsewhere), [0, ROWS as u64]);
-    assert!(alone.log == helped.log && alone.log.len() > 400_000);
 }
 
 #[test]
@@ -414,7 +370,7 @@ fn g13_a_checkpoint_of_a_cache_takes_no_step_for_clean_records() {
     store.entities.create(&name(50_000), &[1], false, Slot(1));
     store.entities.begin_saving(Slot(1));
     assert_eq!(core::iter::from_fn(|| store.entities.save_next(1024, &mut Vec::new())).count(), 1);
-    assert_eq!(store.entities.runs.unwritten().0, 1);
+    assert_eq!(store.entities.runs.changes.unwritten_rows(), 1);
 }
 
 #[test]
@@ -596,13 +552,13 @@ fn g40_each_stretch_of_rising_rows_becomes_one_run_whose_filter_tells_others_apa
         shelved.tend();
         shelved.check();
     }
-    assert!(!shelved.store.entities.runs.end_ordered());
+    assert!(!shelved.store.entities.runs.ordered.end());
     shelved.tend();
-    assert!(shelved.store.entities.runs.end_ordered());
+    assert!(shelved.store.entities.runs.ordered.end());
     assert!((1..=10).contains(&cached), "{cached} rows have gone through the cache");
 
     let Store { entities, .. } = &shelved.store;
-    assert_eq!(entities.runs.ordered_total().count + cached, 6010);
+    assert_eq!(entities.runs.ordered.taken.count + cached, 6010);
     assert_eq!(entities.runs.all().len(), 2);
     let matches = |id: &u128| entities.runs.may_have(&name(*id), entities.hash(&name(*id)));
     assert!((10_000..30_000).filter(matches).count() < 20);

@@ -75,7 +75,7 @@ impl Stored {
             let Stored { entities, disk, .. } = self;
             let moved = entities.evict(|_, _, _| true)
                 | entities.spill()
-                | entities.runs.write(disk)
+                | entities.runs.write_changes(disk)
                 | entities.runs.merge(true, disk);
             entities.runs.plan_merges();
             if !(moved | self.serve()) {
@@ -101,7 +101,7 @@ proptest! {
             model.insert(id, state);
             prop_assert!(stored.entities.records() <= 16);
         }
-        prop_assert!(stored.entities.runs.merged[0] > 0 && stored.disk.damage.is_none());
+        prop_assert!(stored.entities.runs.compaction.ended > 0 && stored.disk.damage.is_none());
     }
 }
 

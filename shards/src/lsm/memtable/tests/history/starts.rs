@@ -1,4 +1,4 @@
-//! What keeps a start short at any age: parts that come as runs, and walks that skip pages.
+//! What keeps a start short: parts that come as runs, and walks that skip pages.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -14,15 +14,12 @@ use crate::lsm::runs::{NotInOrder, PartRuns, Reading, Row, Tags, Total};
 use crate::state::State;
 
 /// The top byte of the ids of a rare kind.
-pub(super) const RARE: u128 = 3 << 120;
+const RARE: u128 = 3 << 120;
 
 impl Shelved {
     /// Its entities are no history.
-    fn of_changes(fan_in: u32, tags_pages: bool) -> Shelved {
-        let mut shelved =
-            Shelved::new(Grain { page_rows: 8, range_pages: 8, fan_in, ..grain(300, u64::MAX) });
-        shelved.store.entities.runs.new.tags_pages = tags_pages;
-        shelved
+    fn of_changes(fan_in: u32) -> Shelved {
+        Shelved::new(Grain { page_rows: 8, range_pages: 8, fan_in, ..grain(300, u64::MAX) })
     }
 
     fn change(&mut self, id: u128, state: &[u8]) {
@@ -69,7 +66,7 @@ impl Shelved {
     }
 
     /// The entities of the rare kind in its runs, and how many pages it has read for them.
-    pub(super) fn walk_rare(&mut self) -> (Model, usize) {
+    fn walk_rare(&mut self) -> (Model, usize) {
         let tags = Tags::of(&core::array::from_fn(|tag| tag == 3));
         let mut found = Model::new();
         let mut pages = 0;
@@ -96,11 +93,11 @@ fn entities(ids: impl Iterator<Item = u128>) -> Model {
 
 #[test]
 fn g42_each_stretch_becomes_a_run_that_a_start_takes_up_and_whose_filter_fits_it() {
-    let mut receiver = Shelved::of_changes(8, true);
+    let mut receiver = Shelved::of_changes(8);
     let stretches = [entities(0..5000), entities(5000..5001), entities(5001..6000)];
     let mut records = Vec::from_iter(stretches.iter().flat_map(|stretch| receiver.in_order(stretch, 100)));
     records.insert(7, Vec::new());
-    let runs = receiver.store.entities.runs.begin_part(1_000_000, 3, true);
+    let runs = receiver.store.entities.runs.begin_part(1_000_000, 3, false);
     // Its own runs go to the same log.
     receiver.change(9999, &[1]);
     receiver.checkpoint();
@@ -118,7 +115,7 @@ fn g42_each_stretch_becomes_a_run_that_a_start_takes_up_and_whose_filter_fits_it
 
 #[test]
 fn g42_rows_out_of_order_and_what_is_no_row_are_refused() {
-    let mut receiver = Shelved::of_changes(8, true);
+    let mut receiver = Shelved::of_changes(8);
     let [low, high] = &receiver.in_order(&entities(0..40), 20)[..] else { panic!("two records") };
     let mut of_engine = Vec::new();
     Row::encode(&Name::new(ENGINE, EntityId(1)), State::of(Some(&[1])), &mut of_engine);
@@ -134,18 +131,18 @@ fn g42_rows_out_of_order_and_what_is_no_row_are_refused() {
         (2, [low, &tombstone]),
     ];
     for (case, (stretches, records)) in cases.into_iter().enumerate() {
-        let mut runs = receiver.store.entities.runs.begin_part(40, stretches, true);
+        let mut runs = receiver.store.entities.runs.begin_part(40, stretches, false);
         assert_eq!(records.map(|record| runs.take(record)), [Ok(()), Err(NotInOrder)], "{case}");
     }
 }
 
 #[test]
 fn g43_a_walk_for_a_rare_kind_finds_its_newest_rows_and_reads_only_their_pages() {
-    for (tags_pages, pages_read) in [(true, 20..50), (false, 2500..usize::MAX)] {
-        let mut receiver = Shelved::of_changes(8, tags_pages);
+    for is_for_version_9 in [true, false] {
+        let mut receiver = Shelved::of_changes(8);
         let mut rare = entities(RARE..RARE + 20);
         let all = entities((0..20_000).chain(rare.keys().copied()));
-        let runs = receiver.store.entities.runs.begin_part(30_000, 1, tags_pages);
+        let runs = receiver.store.entities.runs.begin_part(30_000, 1, is_for_version_9);
         let records = receiver.in_order(&all, 300);
         let mut started = receiver.taken_over(runs, &records);
         // The tombstone is the only row of its run.
@@ -157,14 +154,14 @@ fn g43_a_walk_for_a_rare_kind_finds_its_newest_rows_and_reads_only_their_pages()
         started.checkpoint();
         let (found, pages) = started.walk_rare();
         assert_eq!(found, rare);
-        assert!(pages_read.contains(&pages), "{pages} pages");
+        assert!((20..50).contains(&pages), "{pages} pages");
     }
 }
 
 #[test]
 fn g15_a_tombstone_goes_once_it_has_met_its_last_row_though_an_older_run_stays() {
-    let mut receiver = Shelved::of_changes(2, true);
-    let runs = receiver.store.entities.runs.begin_part(1000, 1, true);
+    let mut receiver = Shelved::of_changes(2);
+    let runs = receiver.store.entities.runs.begin_part(1000, 1, false);
     let records = receiver.in_order(&entities(0..1000), 300);
     let mut started = receiver.taken_over(runs, &records);
     started.change(RARE, &[1]);
@@ -174,7 +171,11 @@ fn g15_a_tombstone_goes_once_it_has_met_its_last_row_though_an_older_run_stays()
     started.put(7, None);
     started.checkpoint();
     let runs = &started.store.entities.runs;
-    assert_eq!((runs.merged[0], runs.all().len(), runs.rows()), (1, 2, 1001), "only that of 7 hides a row");
+    assert_eq!(
+        (runs.compaction.ended, runs.all().len(), runs.now().rows()),
+        (1, 2, 1001),
+        "only that of 7 hides a row"
+    );
     assert_eq!(started.walk_rare(), (Model::new(), 0));
     assert_eq!(started.walk(), entities((0..1000).filter(|id| *id != 7)));
 }
