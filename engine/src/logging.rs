@@ -8,7 +8,6 @@ use crate::config::{Level, LogFormat, Logging};
 use crate::exit::Exit;
 use assize_gate::crew;
 use std::cell::Cell;
-use std::fmt;
 use std::io::{self, IsTerminal, Write};
 use std::marker::PhantomData;
 use tracing_subscriber::EnvFilter;
@@ -19,9 +18,12 @@ use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 pub const LEVEL_VARIABLE: &str = "ASSIZE_LOG";
 
 /// Messages cannot be set up.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum LoggingError {
     /// The environment variable does not hold directives.
+    #[error(
+        "{LEVEL_VARIABLE} must be levels such as \"info,assize::reactor=debug\", not \"{found}\" ({error})"
+    )]
     Variable {
         /// What it holds.
         found: String,
@@ -29,23 +31,9 @@ pub enum LoggingError {
         error: ParseError,
     },
     /// Set up before.
+    #[error("messages are set up already: {0}")]
     Twice(TryInitError),
 }
-
-impl fmt::Display for LoggingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LoggingError::Variable { found, error } => write!(
-                f,
-                "{LEVEL_VARIABLE} must be levels such as \"info,assize::reactor=debug\", \
-                 not \"{found}\" ({error})"
-            ),
-            LoggingError::Twice(error) => write!(f, "messages are set up already: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for LoggingError {}
 
 /// Starts writing messages to standard error, for the whole process.
 ///

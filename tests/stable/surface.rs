@@ -218,7 +218,10 @@ fn of_type(attributes: &[Attribute], is_open: bool) -> Vec<String> {
     }
     for derive in attributes.iter().filter(|attribute| attribute.path().is_ident("derive")) {
         let each = |meta: syn::meta::ParseNestedMeta<'_>| {
-            lines.push(format!(" implements {}", shown(&meta.path)));
+            let name = shown(&meta.path);
+            // The derive of `thiserror` writes both.
+            lines.extend((name == "Error").then(|| " implements Display".to_owned()));
+            lines.push(format!(" implements {name}"));
             Ok(())
         };
         derive.parse_nested_meta(each).expect("a list of traits");

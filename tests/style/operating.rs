@@ -88,11 +88,12 @@ fn quoted(guide: &str) -> Vec<String> {
     found
 }
 
-/// A source without comments, attributes and tests, and its broken texts in one piece.
+/// A source without comments, tests and attributes other than `#[error]`, and its broken texts in one piece.
 fn spoken(source: &str) -> String {
     let source = source.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
-    let lines =
-        source.lines().filter(|line| !["//", "#["].iter().any(|begin| line.trim_start().starts_with(begin)));
+    let is_silent =
+        |line: &str| line.starts_with("//") || line.starts_with("#[") && !line.starts_with("#[error(");
+    let lines = source.lines().filter(|line| !is_silent(line.trim_start()));
     let mut joined = String::new();
     let mut goes_on = false;
     for line in lines {
@@ -127,5 +128,6 @@ fn messages_are_found_in_sources() {
     let spoken = spoken(source);
     assert_eq!(literals(&spoken), ["a b {c}", "it is gone: d"]);
     assert_eq!(logged(&spoken), ["it is gone: d"]);
+    assert_eq!(literals(&self::spoken("#[must_use = \"no\"]\n#[error(\"e\")]")), ["e"]);
     assert_eq!(quoted("| it says | b |\n|---|---|\n| `x y` | z |\n\n| c |\n| `d` |\n"), ["x y"]);
 }

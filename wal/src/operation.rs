@@ -163,14 +163,16 @@ pub enum Done {
 }
 
 /// Why a device could not do what it was asked.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeviceError {
     /// The filesystem or the quota is full.
+    #[error("no space left for {place}: free space on this filesystem, then start again")]
     NoSpace {
         /// The file or segment.
         place: String,
     },
     /// An I/O error.
+    #[error(fmt = io_error)]
     Io {
         /// The operating system's number, 0 where there is none.
         code: i32,
@@ -178,6 +180,7 @@ pub enum DeviceError {
         place: String,
     },
     /// Fewer bytes than asked for.
+    #[error("only {done} of {asked} bytes while {place}: check the file's size and the disk")]
     Short {
         /// Bytes asked.
         asked: u64,
@@ -187,6 +190,7 @@ pub enum DeviceError {
         place: String,
     },
     /// The journal in front of the log cannot be read.
+    #[error("{why}")]
     Journal {
         /// In words.
         why: String,
@@ -227,41 +231,25 @@ pub fn shortage_advice(code: i32) -> Option<&'static str> {
     }
 }
 
-impl fmt::Display for DeviceError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DeviceError::NoSpace { place } => {
-                write!(f, "no space left for {place}: free space on this filesystem, then start again")
-            }
-            DeviceError::Io { code: PERMISSION | ACCESS, place } => {
-                write!(f, "permission denied while {place}: run it as the replica's user, who owns the files")
-            }
-            DeviceError::Io { code: NO_ENTRY, place } => {
-                write!(f, "there is no such file or directory while {place}: it was removed, or never there")
-            }
-            DeviceError::Io { code: CANCELLED, place } => write!(
-                f,
-                "the kernel cannot start a thread for {place}: raise the limit on threads (ulimit -u, TasksMax, pids.max), \
-                 then start again"
-            ),
-            DeviceError::Io { code, place } if let Some(advice) = shortage_advice(*code) => {
-                write!(f, "while {place}, {advice}")
-            }
-            DeviceError::Io { code, place } => {
-                write!(
-                    f,
-                    "I/O error {code} while {place}: check the disk (dmesg, SMART) before starting again"
-                )
-            }
-            DeviceError::Journal { why } => f.write_str(why),
-            DeviceError::Short { asked, done, place } => {
-                write!(f, "only {done} of {asked} bytes while {place}: check the file's size and the disk")
-            }
+fn io_error(code: &i32, place: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match *code {
+        PERMISSION | ACCESS => {
+            write!(f, "permission denied while {place}: run it as the replica's user, who owns the files")
+        }
+        NO_ENTRY => {
+            write!(f, "there is no such file or directory while {place}: it was removed, or never there")
+        }
+        CANCELLED => write!(
+            f,
+            "the kernel cannot start a thread for {place}: raise the limit on threads (ulimit -u, TasksMax, pids.max), \
+             then start again"
+        ),
+        code if let Some(advice) = shortage_advice(code) => write!(f, "while {place}, {advice}"),
+        code => {
+            write!(f, "I/O error {code} while {place}: check the disk (dmesg, SMART) before starting again")
         }
     }
 }
-
-impl core::error::Error for DeviceError {}
 
 // What Linux says where no disk is at fault: EPERM, ENOENT, EACCES, ECANCELED.
 const PERMISSION: i32 = 1;

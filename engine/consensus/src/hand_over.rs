@@ -26,14 +26,16 @@ pub enum Heir {
 }
 
 /// Why a replica does not hand over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandOverRefused {
     /// It does not lead.
+    #[error(fmt = not_leading)]
     NotLeading {
         /// Who does, as far as it is heard.
         leader: Option<ReplicaId>,
     },
     /// There is no such replica.
+    #[error("there is no replica {to}: the members of this cluster are {replicas}")]
     NoSuchReplica {
         /// The one that was named.
         to: ReplicaId,
@@ -41,24 +43,32 @@ pub enum HandOverRefused {
         replicas: ReplicaSet,
     },
     /// The one that was named has no vote.
+    #[error("replica {to} is a learner, and only a voter can lead")]
     Learner {
         /// Which one.
         to: ReplicaId,
     },
     /// It is the one that was named.
+    #[error("this replica is the one that is to lead, and it does")]
     LeadsAlready,
     /// There is no connection to the one that was named.
+    #[error("replica {to} is not connected to the leader")]
     NotConnected {
         /// Which one.
         to: ReplicaId,
     },
     /// The one that was named has not answered a heartbeat since this replica leads: it just connected, stands still,
     /// or rejoins without a vote (R3).
+    #[error(
+        "replica {to} is connected and has answered no heartbeat of this leader: it has just come, stands still, \
+         or rejoins with an empty disk and has no vote"
+    )]
     Silent {
         /// Which one.
         to: ReplicaId,
     },
     /// The one that was named lacks so much that it would hardly have it in time.
+    #[error("replica {to} lacks {slots} slots of the log: wait until it has caught up")]
     Behind {
         /// Which one.
         to: ReplicaId,
@@ -67,13 +77,19 @@ pub enum HandOverRefused {
     },
     /// The one that was named said that it could not lead: it is quarantined or damaged, lacks room, has more to
     /// execute than is under way, or has just started (P11).
+    #[error(
+        "replica {to} says that it could not lead now: it is quarantined or damaged, has no room in its logs, \
+         executes what it missed, or has just started"
+    )]
     Unable {
         /// Which one.
         to: ReplicaId,
     },
     /// No other replica is connected.
+    #[error("no other replica is connected to the leader")]
     Alone,
     /// Of those that are connected none could lead, or all lack too much.
+    #[error("no replica that is connected could lead now; naming one tells why that one could not")]
     NobodyAble,
 }
 
@@ -208,44 +224,9 @@ impl Docket {
     }
 }
 
-impl fmt::Display for HandOverRefused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            HandOverRefused::NotLeading { leader: Some(leader) } => {
-                write!(f, "this replica does not lead: replica {leader} does")
-            }
-            HandOverRefused::NotLeading { leader: None } => {
-                f.write_str("this replica does not lead, and it hears nobody who does")
-            }
-            HandOverRefused::NoSuchReplica { to, replicas } => {
-                write!(f, "there is no replica {to}: the members of this cluster are {replicas}")
-            }
-            HandOverRefused::Learner { to } => {
-                write!(f, "replica {to} is a learner, and only a voter can lead")
-            }
-            HandOverRefused::LeadsAlready => {
-                f.write_str("this replica is the one that is to lead, and it does")
-            }
-            HandOverRefused::NotConnected { to } => write!(f, "replica {to} is not connected to the leader"),
-            HandOverRefused::Silent { to } => write!(
-                f,
-                "replica {to} is connected and has answered no heartbeat of this leader: it has just come, stands still, or \
-                 rejoins with an empty disk and has no vote"
-            ),
-            HandOverRefused::Behind { to, slots } => {
-                write!(f, "replica {to} lacks {slots} slots of the log: wait until it has caught up")
-            }
-            HandOverRefused::Unable { to } => write!(
-                f,
-                "replica {to} says that it could not lead now: it is quarantined or damaged, has no room in its logs, \
-                 executes what it missed, or has just started"
-            ),
-            HandOverRefused::Alone => f.write_str("no other replica is connected to the leader"),
-            HandOverRefused::NobodyAble => f.write_str(
-                "no replica that is connected could lead now; naming one tells why that one could not",
-            ),
-        }
+fn not_leading(leader: &Option<ReplicaId>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match leader {
+        Some(leader) => write!(f, "this replica does not lead: replica {leader} does"),
+        None => f.write_str("this replica does not lead, and it hears nobody who does"),
     }
 }
-
-impl core::error::Error for HandOverRefused {}

@@ -103,29 +103,40 @@ pub struct DomainVersion {
 }
 
 /// Agreed parameters that cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AgreedError {
     /// The bytes end before the parameters do.
+    #[error("the agreed parameters end early, after {found} bytes")]
     Truncated {
         /// Bytes that were there.
         found: usize,
     },
     /// There are bytes after the parameters.
+    #[error("{found} bytes follow the agreed parameters")]
     TrailingBytes {
         /// How many.
         found: usize,
     },
     /// The bytes do not begin with the magic: something else is stored there.
+    #[error("the agreed parameters begin with {found:02x?} instead of {MAGIC:02x?}")]
     Magic {
         /// What they begin with.
         found: [u8; 4],
     },
     /// Written by another program version.
+    #[error(
+        "the agreed parameters have layout version {found}, this program reads {LAYOUT_VERSION} to \
+         {JOURNALED_LAYOUT_VERSION}"
+    )]
     LayoutVersion {
         /// The version found; this program reads 1 to 3.
         found: u16,
     },
     /// The cluster has switched to a version of the engine that this program does not have.
+    #[error(
+        "the cluster has switched to version {needs} of the engine, and this program has {has}: install the \
+         program that the other replicas run"
+    )]
     Newer {
         /// The version that a program needs.
         needs: EngineVersion,
@@ -133,11 +144,13 @@ pub enum AgreedError {
         has: Speaks,
     },
     /// A domain's name is not UTF-8.
+    #[error("the name of domain {id} is not UTF-8")]
     DomainName {
         /// The domain.
         id: DomainId,
     },
     /// A value out of its bounds.
+    #[error("{name} must be {accepted}, not {found}")]
     Value {
         /// The parameter, as the option of `format` names it.
         name: &'static str,
@@ -147,38 +160,6 @@ pub enum AgreedError {
         accepted: String,
     },
 }
-
-impl fmt::Display for AgreedError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AgreedError::Truncated { found } => {
-                write!(f, "the agreed parameters end early, after {found} bytes")
-            }
-            AgreedError::TrailingBytes { found } => {
-                write!(f, "{found} bytes follow the agreed parameters")
-            }
-            AgreedError::Magic { found } => {
-                write!(f, "the agreed parameters begin with {found:02x?} instead of {MAGIC:02x?}")
-            }
-            AgreedError::LayoutVersion { found } => write!(
-                f,
-                "the agreed parameters have layout version {found}, this program reads {LAYOUT_VERSION} to \
-                 {JOURNALED_LAYOUT_VERSION}"
-            ),
-            AgreedError::Newer { needs, has } => write!(
-                f,
-                "the cluster has switched to version {needs} of the engine, and this program has {has}: install the program \
-                 that the other replicas run"
-            ),
-            AgreedError::DomainName { id } => write!(f, "the name of domain {id} is not UTF-8"),
-            AgreedError::Value { name, found, accepted } => {
-                write!(f, "{name} must be {accepted}, not {found}")
-            }
-        }
-    }
-}
-
-impl core::error::Error for AgreedError {}
 
 /// The default of `copies` (rule C1): 1 for a single replica, else a majority and at least 2.
 #[must_use]

@@ -328,11 +328,13 @@ impl Retrace {
 }
 
 /// Why slots cannot be evaluated again.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RetraceError {
     /// A record cannot be read.
+    #[error(transparent)]
     Read(ReadError),
     /// What evaluates a slot is not among the domains of this program.
+    #[error(fmt = logic_missing)]
     LogicMissing {
         /// The first slot that it evaluates.
         slot: Slot,
@@ -340,6 +342,10 @@ pub enum RetraceError {
         logic: LogicVersion,
     },
     /// What came of a stripe is not what was published of it.
+    #[error(
+        "slot {slot}, shard {shard}: the digest {expected} was published and evaluating it again gives {found}. \
+         Nothing from this slot on can be relied upon: test this machine's memory and disk, and ask another replica"
+    )]
     Contradicted {
         /// The slot.
         slot: Slot,
@@ -351,8 +357,13 @@ pub enum RetraceError {
         found: Hash,
     },
     /// What was evaluated there is to be replaced by a checkpoint of the others (R3).
+    #[error(
+        "what this replica evaluated is to be replaced by a checkpoint of the others: it has no states until it \
+         was started and has caught up"
+    )]
     ToBeRebuilt,
     /// Keys or entities that are needed are damaged.
+    #[error("shard {shard} is damaged: {damage}. Check the disk, and use another replica or backup")]
     Damaged {
         /// Whose.
         shard: ShardId,
@@ -360,8 +371,10 @@ pub enum RetraceError {
         damage: Damage,
     },
     /// What does not fit the memory cannot be written to the scratch file.
+    #[error(transparent)]
     Scratch(DeviceError),
     /// A module that is in force cannot be loaded, and why.
+    #[error("{0}")]
     Module(String),
 }
 
@@ -372,39 +385,20 @@ fn lacking(logic: &LogicVersions, domains: &DomainRegistry) -> Option<LogicVersi
     newer.or_else(|| logic.iter().find(|logic| domains.get(*logic).is_none()))
 }
 
-impl fmt::Display for RetraceError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RetraceError::Read(error) => error.fmt(f),
-            RetraceError::Damaged { shard, damage } => {
-                write!(f, "shard {shard} is damaged: {damage}. Check the disk, and use another replica or backup")
-            }
-            RetraceError::Module(why) => f.write_str(why),
-            RetraceError::Scratch(error) => error.fmt(f),
-            RetraceError::LogicMissing { slot, logic } if logic.domain == ENGINE => {
-                write!(f, "slot {slot} goes by {logic}, which this program does not have: use the one that serves the cluster")
-            }
-            RetraceError::LogicMissing { slot, logic } => write!(
-                f,
-                "slot {slot} is evaluated by version {} of domain {}, which this program does not have: use the one that \
-                 serves the cluster",
-                logic.version,
-                logic.domain.0
-            ),
-            RetraceError::Contradicted { slot, shard, expected, found } => write!(
-                f,
-                "slot {slot}, shard {shard}: the digest {expected} was published and evaluating it again gives {found}. \
-                 Nothing from this slot on can be relied upon: test this machine's memory and disk, and ask another replica"
-            ),
-            RetraceError::ToBeRebuilt => f.write_str(
-                "what this replica evaluated is to be replaced by a checkpoint of the others: it has no states until it was \
-                 started and has caught up",
-            ),
-        }
+fn logic_missing(slot: &Slot, logic: &LogicVersion, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match logic.domain {
+        ENGINE => write!(
+            f,
+            "slot {slot} goes by {logic}, which this program does not have: use the one that serves the cluster"
+        ),
+        domain => write!(
+            f,
+            "slot {slot} is evaluated by version {} of domain {}, which this program does not have: use the one that \
+             serves the cluster",
+            logic.version, domain.0
+        ),
     }
 }
-
-impl core::error::Error for RetraceError {}
 
 #[cfg(test)]
 mod tests;

@@ -3,8 +3,6 @@
 //! It has everything that replicas compare when they connect, the domains included, and the hash by which they do: what
 //! was changed by hand, or cut off, is found when it is read.
 
-use std::fmt;
-
 use assize_node::agreed::{Agreed, AgreedError, DomainVersion};
 use assize_wire::{ClusterId, DomainId};
 use serde::{Deserialize, Serialize};
@@ -45,11 +43,13 @@ struct DomainInFile {
 }
 
 /// Why a file does not say what a cluster agreed on.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum AgreedFileError {
     /// It is not what `assizectl agreed --json` writes.
+    #[error("{0}; expected what `assizectl agreed --json` writes")]
     Json(serde_json::Error),
     /// A member that is not in hexadecimal.
+    #[error("{member} must be hexadecimal digits, not \"{found}\"")]
     Hex {
         /// The member.
         member: &'static str,
@@ -57,8 +57,13 @@ pub enum AgreedFileError {
         found: String,
     },
     /// A value that cannot be.
+    #[error(transparent)]
     Agreed(AgreedError),
     /// Its members are not those that it was written with.
+    #[error(
+        "it was changed since it was written: its members come to the hash {found}, and it has {written}. Have it \
+         written again by `assizectl agreed --json`, of another replica's directory"
+    )]
     Changed {
         /// The hash that it has.
         written: String,
@@ -145,27 +150,6 @@ impl AgreedFile {
         Ok(agreed)
     }
 }
-
-impl fmt::Display for AgreedFileError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AgreedFileError::Json(error) => {
-                write!(f, "{error}; expected what `assizectl agreed --json` writes")
-            }
-            AgreedFileError::Hex { member, found } => {
-                write!(f, "{member} must be hexadecimal digits, not \"{found}\"")
-            }
-            AgreedFileError::Agreed(error) => error.fmt(f),
-            AgreedFileError::Changed { written, found } => write!(
-                f,
-                "it was changed since it was written: its members come to the hash {found}, and it has {written}. Have it \
-                 written again by `assizectl agreed --json`, of another replica's directory"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for AgreedFileError {}
 
 #[cfg(test)]
 mod tests {

@@ -1,7 +1,6 @@
 //! Makes a data directory a replica's: its first superblock, with the agreed parameters.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -30,11 +29,16 @@ pub enum NewDisk {
 }
 
 /// Why a data directory is not formatted. Nothing that was there before is changed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FormatError {
     /// The configuration is refused.
-    Config(ConfigError),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
     /// The configuration has addresses of so many replicas, and the cluster is to have another number.
+    #[error(
+        "[federation] replicas has {addresses} addresses, and --replicas is {replicas}: format with --replicas \
+         {addresses}, or correct the addresses"
+    )]
     Replicas {
         /// In the configuration.
         addresses: usize,
@@ -42,20 +46,37 @@ pub enum FormatError {
         replicas: u8,
     },
     /// This host has not the memory for it.
+    #[error("{0}: format with smaller capacities, or on a host with more memory")]
     Tables(TablesTooLarge),
     /// The data directory cannot be used.
-    Directory(DirectoryError),
+    #[error(transparent)]
+    Directory(#[from] DirectoryError),
     /// A reboot would empty it.
+    #[error(
+        "{0} lies in memory, so a reboot would lose every answered event. Choose a directory on a disk. For a \
+         test, set ASSIZE_VOLATILE_DATA=1"
+    )]
     InMemory(PathBuf),
     /// It holds a replica already.
+    #[error(
+        "{0} holds a replica already: its state would be lost. Choose another data_directory, or remove this one \
+         yourself if you are sure"
+    )]
     AlreadyFormatted(PathBuf),
     /// A single replica has nobody to tell it what it promised and accepted.
+    #[error(
+        "the only replica of its cluster has nobody to tell it what it promised and accepted: restore a backup as \
+         a new cluster, or format without --rejoin"
+    )]
     NobodyToRejoin,
     /// A clock that agrees with the others could expire every key.
+    #[error("--warden-ttl is below --clock-skew, so a change of the leader could expire every key: raise it")]
     TtlBelowSkew,
     /// A read or write failed.
-    Device(DeviceError),
+    #[error(transparent)]
+    Device(#[from] DeviceError),
     /// The operating system refused something else.
+    #[error("{0}: {1}")]
     Io(&'static str, io::Error),
 }
 
@@ -148,62 +169,4 @@ fn generation_now(disk: NewDisk) -> Result<Generation, FormatError> {
         NewDisk::First => Generation::first(now_ns),
         NewDisk::Rejoins => Generation::rejoined(now_ns),
     })
-}
-
-impl fmt::Display for FormatError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            FormatError::Config(error) => error.fmt(f),
-            FormatError::Replicas { addresses, replicas } => write!(
-                f,
-                "[federation] replicas has {addresses} addresses, and --replicas is {replicas}: format with --replicas {addresses}, \
-                 or correct the addresses"
-            ),
-            FormatError::Tables(error) => {
-                write!(f, "{error}: format with smaller capacities, or on a host with more memory")
-            }
-            FormatError::Directory(error) => error.fmt(f),
-            FormatError::InMemory(path) => write!(
-                f,
-                "{} lies in memory, so a reboot would lose every answered event. Choose a directory on a disk. For a \
-                 test, set ASSIZE_VOLATILE_DATA=1",
-                path.display()
-            ),
-            FormatError::AlreadyFormatted(path) => write!(
-                f,
-                "{} holds a replica already: its state would be lost. Choose another data_directory, or remove this \
-                 one yourself if you are sure",
-                path.display()
-            ),
-            FormatError::TtlBelowSkew => f.write_str(
-                "--warden-ttl is below --clock-skew, so a change of the leader could expire every key: raise it",
-            ),
-            FormatError::NobodyToRejoin => f.write_str(
-                "the only replica of its cluster has nobody to tell it what it promised and accepted: restore a backup as a \
-                 new cluster, or format without --rejoin",
-            ),
-            FormatError::Device(error) => error.fmt(f),
-            FormatError::Io(doing, error) => write!(f, "{doing}: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for FormatError {}
-
-impl From<ConfigError> for FormatError {
-    fn from(error: ConfigError) -> FormatError {
-        FormatError::Config(error)
-    }
-}
-
-impl From<DirectoryError> for FormatError {
-    fn from(error: DirectoryError) -> FormatError {
-        FormatError::Directory(error)
-    }
-}
-
-impl From<DeviceError> for FormatError {
-    fn from(error: DeviceError) -> FormatError {
-        FormatError::Device(error)
-    }
 }

@@ -1,7 +1,7 @@
 //! Whether this host has the memory for what was agreed, what it would have the memory for, and what that carries.
 
+use std::fs;
 use std::path::Path;
-use std::{fmt, fs};
 
 use assize_device::shortage::outlast;
 use assize_node::agreed::Agreed;
@@ -11,7 +11,13 @@ use assize_wire::{ReplicaId, ShardId};
 use crate::config::{Config, FormatArgs, Memory, show_bytes, show_duration_ns};
 
 /// The agreed capacities need more memory than this host has.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "--warden-capacity {warden_capacity} and --entity-capacity {entity_capacity} take at least {} of memory for \
+     {shards} shard(s) with this [memory], and this host has {}",
+    show_bytes(*bytes),
+    show_bytes(*memory)
+)]
 pub struct TablesTooLarge {
     warden_capacity: u64,
     entity_capacity: u64,
@@ -184,19 +190,6 @@ fn group_limit(mounted: &Path, groups: &str) -> Option<u64> {
         .flat_map(|file| [file.with_file_name("memory.high"), file])
         .filter_map(|file| outlast(|| fs::read_to_string(&file)).ok()?.trim().parse().ok())
         .min()
-}
-
-impl fmt::Display for TablesTooLarge {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let TablesTooLarge { warden_capacity, entity_capacity, shards, .. } = self;
-        write!(
-            f,
-            "--warden-capacity {warden_capacity} and --entity-capacity {entity_capacity} take at least {} of memory for \
-             {shards} shard(s) with this [memory], and this host has {}",
-            show_bytes(self.bytes),
-            show_bytes(self.memory)
-        )
-    }
 }
 
 /// The program, its connections, and the outcomes that it keeps for readers.

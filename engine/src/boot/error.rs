@@ -16,17 +16,25 @@ use crate::config::{AgreedError, ConfigError};
 use crate::exit::Exit;
 
 /// Why a replica cannot be formatted or started.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum BootError {
     /// The configuration is refused.
-    Config(ConfigError),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
     /// The agreed parameters are refused.
+    #[error(transparent)]
     Agreed(AgreedError),
     /// The host cannot serve; the text is the doctor's.
+    #[error("this host cannot serve:\n{0}run `assize doctor` for the whole picture")]
     Host(String),
     /// It has not the memory for what was agreed.
+    #[error("{0}: a capacity cannot fall, so give the host more memory, lower [memory], or move the replica")]
     Tables(TablesTooLarge),
     /// The process may not open the files that its rings need.
+    #[error(
+        "the rings of this process need {needed} open files together, and it may open {limit}: raise ulimit -n \
+         (LimitNOFILE), or lower [limits] connections_max of the rings that run already"
+    )]
     OpenFiles {
         /// For all rings.
         needed: u64,
@@ -34,28 +42,59 @@ pub enum BootError {
         limit: u64,
     },
     /// The data directory cannot be used.
-    Directory(DirectoryError),
+    #[error(fmt = unusable_directory)]
+    Directory(#[from] DirectoryError),
     /// It cannot be formatted.
-    Format(FormatError),
+    #[error(transparent)]
+    Format(#[from] FormatError),
     /// A format of it was cut off before anything could be served from it.
+    #[error(
+        "{0} is not formatted: an `assize format` was cut off there, and nothing was ever served from it. Run \
+         `assize format --config FILE` again"
+    )]
     FormatUnfinished(PathBuf),
     /// Its newest list has dropped this replica (M18).
+    #[error(
+        "this replica was removed from its cluster. Nothing in {0} was deleted. To use the machine again, add it \
+         with `assizectl members add`, and give it an empty data directory"
+    )]
     Removed(PathBuf),
     /// An empty replica finds no directory (F4).
+    #[error(
+        "the data directory {0} is missing: mount its disk, or create it if this replica is to begin empty"
+    )]
     NoDirectory(PathBuf),
     /// A single replica has nobody to be rebuilt from.
+    #[error(
+        "{0} holds the only voter of its cluster: nobody has another state to rebuild it from. Restore a backup"
+    )]
     NobodyToRebuildFrom(PathBuf),
     /// It may hold the only copy of answered events, so it is not rebuilt (N13).
+    #[error(
+        "{0} is not rebuilt: a disk of this cluster was set back, and answered events may be left only here. Keep \
+         it, and let the replica rejoin in a new directory"
+    )]
     ToBeKept(PathBuf),
     /// This slot is in the active checkpoint: none of its events can be declared `fault`.
+    #[error("slot {0} is evaluated already, and in a checkpoint: check --slot")]
     Evaluated(assize_wire::Slot),
     /// The superblock has no room for another event that is declared `fault`.
+    #[error("255 events are declared since the last checkpoint: mend the domain")]
     TooManyDeclared,
     /// An option is missing that says which cluster is rejoined.
+    #[error(
+        "{0} is missing: a replica rejoins the cluster that its lost disk belonged to, so give --cluster, \
+         --routing-seed, --body-seed and all other options as they were given to the other replicas"
+    )]
     RejoinWithout(&'static str),
     /// Its superblock cannot be used.
+    #[error("{0}: {1}")]
     Superblock(PathBuf, SuperblockError),
     /// The cluster is at domains, or at versions of their logic, that this program does not have; or has fewer domains.
+    #[error(
+        "the data directory needs {needed}, this program has {registered}: start a program with these domains, \
+         these versions among them. If this program serves on the other replicas, `assize rebuild` takes their state"
+    )]
     Domains {
         /// What evaluates from the checkpoint on.
         needed: String,
@@ -63,12 +102,16 @@ pub enum BootError {
         registered: String,
     },
     /// What was acknowledged cannot be read back (L5).
+    #[error(transparent)]
     Recovery(RecoveryError),
     /// A read or write failed.
-    Device(DeviceError),
+    #[error(transparent)]
+    Device(#[from] DeviceError),
     /// A journal cannot be used.
-    Journal(JournalError),
+    #[error(transparent)]
+    Journal(#[from] JournalError),
     /// An address cannot be listened on.
+    #[error("cannot listen on {address}: {error}; choose another {key}, or end what uses it")]
     Listen {
         /// Which one, as the configuration names it.
         key: &'static str,
@@ -78,6 +121,7 @@ pub enum BootError {
         error: io::Error,
     },
     /// The operating system refused something else.
+    #[error("{0}: {1}")]
     Io(&'static str, io::Error),
 }
 
@@ -130,126 +174,19 @@ impl BootError {
     }
 }
 
-impl fmt::Display for BootError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            BootError::Config(error) => error.fmt(f),
-            BootError::Agreed(error) => error.fmt(f),
-            BootError::Host(findings) => {
-                write!(f, "this host cannot serve:\n{findings}run `assize doctor` for the whole picture")
-            }
-            BootError::Tables(error) => {
-                write!(
-                    f,
-                    "{error}: a capacity cannot fall, so give the host more memory, lower [memory], or move the replica"
-                )
-            }
-            BootError::OpenFiles { needed, limit } => write!(
-                f,
-                "the rings of this process need {needed} open files together, and it may open {limit}: raise ulimit -n \
-                 (LimitNOFILE), or lower [limits] connections_max of the rings that run already"
-            ),
-            BootError::Directory(whole @ DirectoryError::Io { root, error, .. })
-                if error.kind() == io::ErrorKind::PermissionDenied
-                    && let Some(foreign) = Foreign::of(&root.join("lock")) =>
-            {
-                write!(f, "{whole}; its files belong to {}: {}", foreign.owner, foreign.chown(root))
-            }
-            BootError::Directory(DirectoryError::Io { root, error, .. })
-                if error.kind() == io::ErrorKind::NotFound =>
-            {
-                write!(
-                    f,
-                    "{} is not there: `assize format --config FILE` makes it a replica's data directory",
-                    root.display()
-                )
-            }
-            BootError::Directory(error) => error.fmt(f),
-            BootError::Format(error) => error.fmt(f),
-            BootError::FormatUnfinished(path) => write!(
-                f,
-                "{} is not formatted: an `assize format` was cut off there, and nothing was ever served from it. Run \
-                 `assize format --config FILE` again",
-                path.display()
-            ),
-            BootError::NoDirectory(path) => write!(
-                f,
-                "the data directory {} is missing: mount its disk, or create it if this replica is to begin empty",
-                path.display()
-            ),
-            BootError::Removed(path) => write!(
-                f,
-                "this replica was removed from its cluster. Nothing in {} was deleted. To use the machine again, add it \
-                 with `assizectl members add`, and give it an empty data directory",
-                path.display()
-            ),
-            BootError::ToBeKept(path) => write!(
-                f,
-                "{} is not rebuilt: a disk of this cluster was set back, and answered events may be left only here. Keep it, \
-                 and let the replica rejoin in a new directory",
-                path.display()
-            ),
-            BootError::Evaluated(slot) => {
-                write!(f, "slot {slot} is evaluated already, and in a checkpoint: check --slot")
-            }
-            BootError::TooManyDeclared => {
-                f.write_str("255 events are declared since the last checkpoint: mend the domain")
-            }
-            BootError::NobodyToRebuildFrom(path) => write!(
-                f,
-                "{} holds the only voter of its cluster: nobody has another state to rebuild it from. Restore a backup",
-                path.display()
-            ),
-            BootError::RejoinWithout(option) => write!(
-                f,
-                "{option} is missing: a replica rejoins the cluster that its lost disk belonged to, so give --cluster, \
-                 --routing-seed, --body-seed and all other options as they were given to the other replicas"
-            ),
-            BootError::Superblock(path, error) => write!(f, "{}: {error}", path.display()),
-            BootError::Domains { needed, registered } => write!(
-                f,
-                "the data directory needs {needed}, this program has {registered}: start a program with these domains, \
-                 these versions among them. If this program serves on the other replicas, `assize rebuild` takes their state"
-            ),
-            BootError::Recovery(error) => error.fmt(f),
-            BootError::Device(error) => error.fmt(f),
-            BootError::Journal(error) => error.fmt(f),
-            BootError::Listen { key, address, error } => {
-                write!(f, "cannot listen on {address}: {error}; choose another {key}, or end what uses it")
-            }
-            BootError::Io(doing, error) => write!(f, "{doing}: {error}"),
+fn unusable_directory(whole: &DirectoryError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match whole {
+        DirectoryError::Io { root, error, .. }
+            if error.kind() == io::ErrorKind::PermissionDenied
+                && let Some(foreign) = Foreign::of(&root.join("lock")) =>
+        {
+            write!(f, "{whole}; its files belong to {}: {}", foreign.owner, foreign.chown(root))
         }
-    }
-}
-
-impl std::error::Error for BootError {}
-
-impl From<DeviceError> for BootError {
-    fn from(error: DeviceError) -> BootError {
-        BootError::Device(error)
-    }
-}
-
-impl From<JournalError> for BootError {
-    fn from(error: JournalError) -> BootError {
-        BootError::Journal(error)
-    }
-}
-
-impl From<ConfigError> for BootError {
-    fn from(error: ConfigError) -> BootError {
-        BootError::Config(error)
-    }
-}
-
-impl From<DirectoryError> for BootError {
-    fn from(error: DirectoryError) -> BootError {
-        BootError::Directory(error)
-    }
-}
-
-impl From<FormatError> for BootError {
-    fn from(error: FormatError) -> BootError {
-        BootError::Format(error)
+        DirectoryError::Io { root, error, .. } if error.kind() == io::ErrorKind::NotFound => write!(
+            f,
+            "{} is not there: `assize format --config FILE` makes it a replica's data directory",
+            root.display()
+        ),
+        _ => write!(f, "{whole}"),
     }
 }

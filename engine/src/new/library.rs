@@ -44,7 +44,7 @@ const SINGLE_FILES: &[(&str, &str)] = embedded! {
 };
 
 /// Only files that are left out use these.
-const UNUSED_DEPENDENCIES: [&str; 3] = ["assize-shards", "crc32c", "rkyv"];
+const UNUSED_DEPENDENCIES: [&str; 4] = ["assize-shards", "crc32c", "rkyv", "thiserror"];
 
 const WORKSPACE: &str = include_str!("../../../Cargo.toml");
 

@@ -126,7 +126,8 @@ impl Drop for Ring {
 }
 
 /// Why a ring did not start, or ended by itself. Its text says what to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
 pub struct RingError {
     pub(super) exit: Exit,
     text: String,
@@ -154,14 +155,6 @@ impl From<BootError> for RingError {
         RingError::new(&error, error.exit())
     }
 }
-
-impl fmt::Display for RingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
-
-impl std::error::Error for RingError {}
 
 /// Where a ring's thread tells that it has started.
 #[derive(Clone, Debug, Default)]

@@ -1,6 +1,6 @@
 //! What is wrong with a certificate or a connection, and what to do about it.
 
-use std::{fmt, io};
+use std::io;
 
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription as Alert, CertificateError, Error, ExtendedKeyPurpose};
@@ -9,11 +9,13 @@ use x509_parser::asn1_rs::{FromDer, Oid};
 use crate::{Certificate, Keys, date};
 
 /// A failure that another try will not mend. "It" is the other side.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
     /// The other side does not speak TLS.
+    #[error("it does not speak TLS: give it [tls], or leave out --identity and ASSIZE_IDENTITY")]
     Plain,
     /// Anything else, in words.
+    #[error("{0}")]
     Other(String),
 }
 
@@ -161,19 +163,6 @@ pub(crate) fn expired(at: u64) -> String {
 pub(crate) fn early(from: u64) -> String {
     format!("is valid only from {}: wait, or set this machine's clock", date(from))
 }
-
-impl fmt::Display for TlsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            TlsError::Plain => {
-                "it does not speak TLS: give it [tls], or leave out --identity and ASSIZE_IDENTITY"
-            }
-            TlsError::Other(words) => words,
-        })
-    }
-}
-
-impl std::error::Error for TlsError {}
 
 impl From<TlsError> for io::Error {
     fn from(error: TlsError) -> io::Error {

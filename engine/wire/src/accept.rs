@@ -11,7 +11,6 @@
 //! | 32.. | manifest | |
 
 use alloc::vec::Vec;
-use core::fmt;
 
 use zerocopy::little_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -71,29 +70,18 @@ impl Accept {
 }
 
 /// What is wrong with an accept record's payload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AcceptError {
     /// The header does not fit the bytes.
+    #[error("the header of an accept record of {bytes} bytes does not fit them")]
     Malformed {
         /// Bytes of the payload.
         bytes: usize,
     },
     /// The manifest inside is not one.
+    #[error("in an accept record: {0}")]
     Manifest(ManifestError),
 }
-
-impl fmt::Display for AcceptError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            AcceptError::Malformed { bytes } => {
-                write!(f, "the header of an accept record of {bytes} bytes does not fit them")
-            }
-            AcceptError::Manifest(error) => write!(f, "in an accept record: {error}"),
-        }
-    }
-}
-
-impl core::error::Error for AcceptError {}
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]

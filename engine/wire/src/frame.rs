@@ -4,7 +4,6 @@
 //! types of [`crate::message`].
 
 use alloc::vec::Vec;
-use core::fmt;
 
 use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -194,26 +193,31 @@ pub(crate) fn checksum(frame: &[u8]) -> u32 {
 }
 
 /// Why a byte stream is not one of frames.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// It does not begin as a frame does.
+    #[error("this is not the Assize client protocol: a frame begins with 'ASZ1'")]
     BadMagic,
     /// A protocol version that is not spoken here.
+    #[error("protocol version {found} is not spoken here; version {PROTOCOL_VERSION} is")]
     BadVersion {
         /// The version found.
         found: u16,
     },
     /// A payload that is too long, or no multiple of 16.
+    #[error("a payload of {bytes} bytes; expected multiples of 16 up to {FRAME_PAYLOAD_BYTES_MAX}")]
     BadLength {
         /// The length named.
         bytes: usize,
     },
     /// No such frame.
+    #[error("frame kind {found} is unknown; kinds are 1 to 9")]
     UnknownKind {
         /// The kind found.
         found: u16,
     },
     /// The bytes are not those that were sent.
+    #[error("the frame's checksum is {found:08x}, its header says {named:08x}")]
     BadChecksum {
         /// The checksum that the header names.
         named: u32,
@@ -221,29 +225,6 @@ pub enum FrameError {
         found: u32,
     },
 }
-
-impl fmt::Display for FrameError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            FrameError::BadMagic => {
-                f.write_str("this is not the Assize client protocol: a frame begins with 'ASZ1'")
-            }
-            FrameError::BadVersion { found } => {
-                write!(f, "protocol version {found} is not spoken here; version {PROTOCOL_VERSION} is")
-            }
-            FrameError::BadLength { bytes } => write!(
-                f,
-                "a payload of {bytes} bytes; expected multiples of 16 up to {FRAME_PAYLOAD_BYTES_MAX}"
-            ),
-            FrameError::UnknownKind { found } => write!(f, "frame kind {found} is unknown; kinds are 1 to 9"),
-            FrameError::BadChecksum { named, found } => {
-                write!(f, "the frame's checksum is {found:08x}, its header says {named:08x}")
-            }
-        }
-    }
-}
-
-impl core::error::Error for FrameError {}
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]

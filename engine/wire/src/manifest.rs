@@ -5,7 +5,6 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::fmt;
 
 use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -265,14 +264,16 @@ impl core::ops::Deref for ChosenList {
 }
 
 /// What is wrong with a manifest's bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ManifestError {
     /// Fewer bytes than a header.
+    #[error("a manifest of {bytes} bytes is shorter than its header of {MANIFEST_HEADER_BYTES}")]
     Truncated {
         /// Bytes that are there.
         bytes: usize,
     },
     /// The magic or the version is not a manifest's.
+    #[error("not a manifest of version {VERSION}: magic {magic:08x}, version {version}")]
     NotAManifest {
         /// Magic found.
         magic: u32,
@@ -280,11 +281,15 @@ pub enum ManifestError {
         version: u16,
     },
     /// A flag or a control event that this version does not know.
+    #[error("a manifest with flags {flags:04x} or control events, unknown to version {VERSION}")]
     UnknownContent {
         /// Flags found.
         flags: u16,
     },
     /// The bytes are not as long as the number of stripes and control events makes them.
+    #[error(
+        "a manifest of {bytes} bytes cannot hold the {stripes} stripes and {controls} control events it names"
+    )]
     LengthMismatch {
         /// Bytes that are there.
         bytes: usize,
@@ -294,36 +299,12 @@ pub enum ManifestError {
         controls: usize,
     },
     /// A stripe out of order or out of range.
+    #[error("the manifest's stripe of shard {shard} is out of order or out of range")]
     BadStripe {
         /// Its shard.
         shard: ShardId,
     },
 }
-
-impl fmt::Display for ManifestError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ManifestError::Truncated { bytes } => {
-                write!(f, "a manifest of {bytes} bytes is shorter than its header of {MANIFEST_HEADER_BYTES}")
-            }
-            ManifestError::NotAManifest { magic, version } => {
-                write!(f, "not a manifest of version {VERSION}: magic {magic:08x}, version {version}")
-            }
-            ManifestError::UnknownContent { flags } => {
-                write!(f, "a manifest with flags {flags:04x} or control events, unknown to version {VERSION}")
-            }
-            ManifestError::LengthMismatch { bytes, stripes, controls } => write!(
-                f,
-                "a manifest of {bytes} bytes cannot hold the {stripes} stripes and {controls} control events it names"
-            ),
-            ManifestError::BadStripe { shard } => {
-                write!(f, "the manifest's stripe of shard {shard} is out of order or out of range")
-            }
-        }
-    }
-}
-
-impl core::error::Error for ManifestError {}
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]

@@ -2,7 +2,6 @@
 //! then its outcomes and its annex.
 
 use alloc::vec::Vec;
-use core::fmt;
 
 use zerocopy::little_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -108,24 +107,15 @@ impl<'a> PublishedStripe<'a> {
 }
 
 /// What is wrong with an outcome-stream record's payload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PublishedError {
     /// It ends before what it names does.
+    #[error("an entry of the outcome stream ends early")]
     Truncated,
     /// An outcome in it is not one, or the one asked for is not there.
+    #[error("in the outcome stream: {0}")]
     Outcome(OutcomeError),
 }
-
-impl fmt::Display for PublishedError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PublishedError::Truncated => f.write_str("an entry of the outcome stream ends early"),
-            PublishedError::Outcome(error) => write!(f, "in the outcome stream: {error}"),
-        }
-    }
-}
-
-impl core::error::Error for PublishedError {}
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]

@@ -2,8 +2,6 @@
 //!
 //! Ballot and counter stand in the header, so that no two stripes have the same bytes, and so the same identity.
 
-use core::fmt;
-
 use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -142,19 +140,22 @@ impl<'a> Iterator for Events<'a> {
 impl ExactSizeIterator for Events<'_> {}
 
 /// What is wrong with a stripe's bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StripeError {
     /// Fewer bytes than a header.
+    #[error("a stripe of {bytes} bytes is shorter than its header of {STRIPE_HEADER_BYTES}")]
     Truncated {
         /// Bytes that are there.
         bytes: usize,
     },
     /// More bytes than a stripe may have.
+    #[error("a stripe of {bytes} bytes is over the limit of {STRIPE_BYTES_MAX}")]
     TooLong {
         /// Bytes that are there.
         bytes: usize,
     },
     /// The magic, the version or the reserved bytes are not a stripe's.
+    #[error("not a stripe of version {VERSION}: magic {magic:08x}, version {version}")]
     NotAStripe {
         /// Magic found.
         magic: u32,
@@ -162,16 +163,19 @@ pub enum StripeError {
         version: u16,
     },
     /// No such shard can be.
+    #[error("a stripe of shard {shard}; shards are below {SHARDS_MAX}")]
     ShardOutOfRange {
         /// The shard named.
         shard: ShardId,
     },
     /// More events than a stripe may have.
+    #[error("a stripe of {events} events is over the limit of {STRIPE_EVENTS_MAX}")]
     TooManyEvents {
         /// Events named.
         events: u32,
     },
     /// The header's length is not that of the bytes.
+    #[error("a stripe's header names {named} bytes of events and {found} follow it")]
     LengthMismatch {
         /// Bytes that the header names.
         named: u32,
@@ -179,33 +183,6 @@ pub enum StripeError {
         found: usize,
     },
 }
-
-impl fmt::Display for StripeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            StripeError::Truncated { bytes } => {
-                write!(f, "a stripe of {bytes} bytes is shorter than its header of {STRIPE_HEADER_BYTES}")
-            }
-            StripeError::TooLong { bytes } => {
-                write!(f, "a stripe of {bytes} bytes is over the limit of {STRIPE_BYTES_MAX}")
-            }
-            StripeError::NotAStripe { magic, version } => {
-                write!(f, "not a stripe of version {VERSION}: magic {magic:08x}, version {version}")
-            }
-            StripeError::ShardOutOfRange { shard } => {
-                write!(f, "a stripe of shard {shard}; shards are below {SHARDS_MAX}")
-            }
-            StripeError::TooManyEvents { events } => {
-                write!(f, "a stripe of {events} events is over the limit of {STRIPE_EVENTS_MAX}")
-            }
-            StripeError::LengthMismatch { named, found } => {
-                write!(f, "a stripe's header names {named} bytes of events and {found} follow it")
-            }
-        }
-    }
-}
-
-impl core::error::Error for StripeError {}
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]

@@ -5,7 +5,6 @@
 //! The head and each member have a place, an outcome and an answer of their own.
 
 use alloc::vec::Vec;
-use core::fmt;
 
 use crate::event::{BODY_OFFSET, EVENT_HEADER_BYTES, Event, HEAD, encode_event};
 use crate::limits::{ALIGN_BYTES, TRANSACTION_EVENTS_MAX};
@@ -95,31 +94,18 @@ pub fn encode_head(out: &mut Vec<u8>, key: EventKey, deadline: StreamTime, membe
 }
 
 /// Why bytes are no transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// The head has another form.
+    #[error("a transaction's head must have domain 0, version 1 and a count above 0")]
     Head,
     /// Fewer events follow than the head says.
+    #[error("fewer events follow a transaction's head than it says")]
     Count,
     /// This member, counted from 0, has another form.
+    #[error("event {0} of the transaction must be a plain event with key 0 and deadline 0")]
     Member(u16),
 }
-
-impl fmt::Display for Malformed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Malformed::Head => {
-                f.write_str("a transaction's head must have domain 0, version 1 and a count above 0")
-            }
-            Malformed::Count => f.write_str("fewer events follow a transaction's head than it says"),
-            Malformed::Member(member) => {
-                write!(f, "event {member} of the transaction must be a plain event with key 0 and deadline 0")
-            }
-        }
-    }
-}
-
-impl core::error::Error for Malformed {}
 
 /// The response of a head: the count (2 bytes), the failed member or 65535 (2), and the check (8).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,5 @@
 //! Makes the registry for the versions that are in force, from the replica's own entities (Z7).
 
-use std::fmt;
 use std::sync::Arc;
 
 use assize_domain::modules::{CATALOG, ReadCatalog, Reply, Request};
@@ -22,26 +21,19 @@ pub struct Loader {
 }
 
 /// Why a replica cannot go on with the versions in force.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoadError {
     /// The replica ends.
+    #[error("the entities of the modules cannot be read")]
     Ended,
     /// This module cannot be loaded here, and why.
+    #[error("the module for {0} cannot be loaded: {1}")]
     Failed(LogicVersion, String),
 }
 
 impl From<Silent> for LoadError {
     fn from(_: Silent) -> LoadError {
         LoadError::Ended
-    }
-}
-
-impl fmt::Display for LoadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            LoadError::Ended => f.write_str("the entities of the modules cannot be read"),
-            LoadError::Failed(logic, why) => write!(f, "the module for {logic} cannot be loaded: {why}"),
-        }
     }
 }
 

@@ -11,30 +11,37 @@ use assize_wire::message::{MessageError, Refused, RefusedCode};
 use crate::event::Completion;
 
 /// Why a connection must be closed. What is unanswered on it is open; the same keys go again on another.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SessionError {
     /// The bytes are not frames.
+    #[error("the replica's bytes are not frames: {0}")]
     Frame(FrameError),
     /// A frame's content is malformed.
+    #[error("a frame of the replica is malformed: {0}")]
     Message(MessageError),
     /// A frame that cannot come now.
+    #[error("the replica sent {kind:?} where it cannot come")]
     UnexpectedFrame {
         /// Its kind.
         kind: FrameKind,
     },
     /// An answer to a request that is not open.
+    #[error("the replica answered request {number}, which is not open")]
     UnknownRequest {
         /// Its number.
         number: u64,
     },
     /// More answers than the request has events, or to an event that has one.
+    #[error("the replica answered more of request {number} than was open")]
     TooManyAnswers {
         /// The request's number.
         number: u64,
     },
     /// The replica refuses the connection.
+    #[error(fmt = refusal)]
     Refused(Refused),
     /// The replica belongs to another cluster than before.
+    #[error("the replica belongs to another cluster")]
     OtherCluster,
 }
 
@@ -51,33 +58,20 @@ impl SessionError {
     }
 }
 
-impl fmt::Display for SessionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SessionError::Frame(error) => write!(f, "the replica's bytes are not frames: {error}"),
-            SessionError::Message(error) => write!(f, "a frame of the replica is malformed: {error}"),
-            SessionError::UnexpectedFrame { kind } => {
-                write!(f, "the replica sent {kind:?} where it cannot come")
-            }
-            SessionError::UnknownRequest { number } => {
-                write!(f, "the replica answered request {number}, which is not open")
-            }
-            SessionError::TooManyAnswers { number } => {
-                write!(f, "the replica answered more of request {number} than was open")
-            }
-            SessionError::Refused(refused) if self.is_denied() => f.write_str(&refused.text),
-            SessionError::Refused(refused) => write!(f, "refused ({:?}): {}", refused.code, refused.text),
-            SessionError::OtherCluster => f.write_str("the replica belongs to another cluster"),
-        }
+fn refusal(refused: &Refused, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match refused.code {
+        RefusedCode::Denied => f.write_str(&refused.text),
+        code => write!(f, "refused ({code:?}): {}", refused.text),
     }
 }
 
-impl std::error::Error for SessionError {}
-
 /// Why a call of [`crate::Client`] failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// An address is not `host:port`, or its name cannot be resolved.
+    #[error(
+        "address '{address}' cannot be used: {source}; expected host:port, the host a name or an address"
+    )]
     Address {
         /// The address as given.
         address: String,
@@ -85,6 +79,9 @@ pub enum ClientError {
         source: io::Error,
     },
     /// No replica welcomed us in time.
+    #[error(
+        "no replica answered within {waited:?}; the last attempt: {last}. Is `assize serve` running there?"
+    )]
     NotConnected {
         /// How long was waited.
         waited: Duration,
@@ -93,9 +90,14 @@ pub enum ClientError {
     },
     /// The replica cannot serve this client, now or later: another cluster, another protocol, a wrong certificate or a
     /// missing right. Events of the call that were sent before may have taken effect.
-    Refused(SessionError),
+    #[error(fmt = not_served)]
+    Refused(#[source] SessionError),
     /// The call's time is over. Its events' fate is open: `completions` holds what was answered, and only the same
     /// keys with the same deadlines are safe to submit again.
+    #[error(
+        "{unanswered} without an answer after {waited:?}; submit the same keys again to learn their fate{}",
+        last_failure(last)
+    )]
     TimedOut {
         /// How long was waited.
         waited: Duration,
@@ -108,6 +110,10 @@ pub enum ClientError {
     },
     /// Deadlines passed, and nobody answered. The events may have taken effect, and may still. `completions` says
     /// which.
+    #[error(
+        "the deadline of {unknown} events passed without an answer: outcome unknown; submit the same keys with \
+         the same deadlines again to learn it"
+    )]
     OutcomeUnknown {
         /// Events whose fate is unknown.
         unknown: usize,
@@ -115,55 +121,23 @@ pub enum ClientError {
         completions: Vec<Completion>,
     },
     /// An event cannot be encoded.
-    Event(EventError),
+    #[error("the event cannot be sent: {0}")]
+    Event(#[source] EventError),
     /// The system's random numbers are not to be had.
+    #[error("no random key: {0}")]
     Random(getrandom::Error),
     /// The system's polling of sockets failed.
-    Poll(io::Error),
+    #[error("polling sockets failed: {0}")]
+    Poll(#[source] io::Error),
 }
 
-impl fmt::Display for ClientError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ClientError::Address { address, source } => write!(
-                f,
-                "address '{address}' cannot be used: {source}; expected host:port, the host a name or an address"
-            ),
-            ClientError::NotConnected { waited, last } => write!(
-                f,
-                "no replica answered within {waited:?}; the last attempt: {last}. Is `assize serve` running there?"
-            ),
-            ClientError::Refused(error) if error.is_denied() => error.fmt(f),
-            ClientError::Refused(error) => write!(f, "the replica cannot serve this client: {error}"),
-            ClientError::TimedOut { waited, unanswered, last, .. } => {
-                write!(
-                    f,
-                    "{unanswered} without an answer after {waited:?}; submit the same keys again to learn their fate"
-                )?;
-                if !last.is_empty() {
-                    write!(f, " (the last failure: {last})")?;
-                }
-                Ok(())
-            }
-            ClientError::OutcomeUnknown { unknown, .. } => write!(
-                f,
-                "the deadline of {unknown} events passed without an answer: outcome unknown; submit the same keys with the same \
-                 deadlines again to learn it"
-            ),
-            ClientError::Event(error) => write!(f, "the event cannot be sent: {error}"),
-            ClientError::Random(error) => write!(f, "no random key: {error}"),
-            ClientError::Poll(error) => write!(f, "polling sockets failed: {error}"),
-        }
+fn not_served(error: &SessionError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match error.is_denied() {
+        true => write!(f, "{error}"),
+        false => write!(f, "the replica cannot serve this client: {error}"),
     }
 }
 
-impl std::error::Error for ClientError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            ClientError::Address { source, .. } | ClientError::Poll(source) => Some(source),
-            ClientError::Refused(error) => Some(error),
-            ClientError::Event(error) => Some(error),
-            _ => None,
-        }
-    }
+fn last_failure(last: &str) -> String {
+    if last.is_empty() { String::new() } else { format!(" (the last failure: {last})") }
 }

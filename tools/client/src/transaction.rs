@@ -1,8 +1,6 @@
 //! Transactions. One is a [`NewEvent`] that holds its members, and its answer holds theirs. So it has one ticket, is
 //! sent again whole (W4), and may stand wherever an event may.
 
-use std::fmt;
-
 use assize_domain::TransactionReason;
 use assize_wire::event::{Event, EventError, encode_event};
 use assize_wire::limits::{EVENT_PAYLOAD_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_EVENTS_MAX};
@@ -15,41 +13,25 @@ use assize_wire::{EventKey, Position, StreamTime};
 use crate::event::{AnswerOwned, NewEvent};
 
 /// Why events are no transaction. Nothing was sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TransactionError {
     /// There is no event.
+    #[error("a transaction needs at least one event")]
     Empty,
     /// There are more than 2,048.
+    #[error("a transaction has at most {TRANSACTION_EVENTS_MAX} events")]
     TooMany,
     /// They have more than 1 MiB.
+    #[error("a transaction has at most {TRANSACTION_BYTES_MAX} bytes")]
     TooLarge,
     /// This one, counted from 0, has a key or a deadline of its own, or is a transaction.
+    #[error("event {0} has a key or a deadline, or is a transaction: only the whole transaction has those")]
     NotPlain(usize),
     /// This one cannot be encoded.
+    #[error("event {0}: {1}")]
     Event(usize, EventError),
 }
-
-impl fmt::Display for TransactionError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            TransactionError::Empty => f.write_str("a transaction needs at least one event"),
-            TransactionError::TooMany => {
-                write!(f, "a transaction has at most {TRANSACTION_EVENTS_MAX} events")
-            }
-            TransactionError::TooLarge => {
-                write!(f, "a transaction has at most {TRANSACTION_BYTES_MAX} bytes")
-            }
-            TransactionError::NotPlain(at) => write!(
-                f,
-                "event {at} has a key or a deadline, or is a transaction: only the whole transaction has those"
-            ),
-            TransactionError::Event(at, error) => write!(f, "event {at}: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for TransactionError {}
 
 impl NewEvent {
     /// A transaction: these events take effect in their order, all or none. Give the key and the deadline to the

@@ -61,13 +61,16 @@ Exit codes:
   11  the answer is no: an event rejected, an entity absent, a replica not ready or not gone, leadership kept, a log damaged";
 
 /// Why a command has no answer.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum Ended {
     /// The command line cannot be: the words say what is accepted.
+    #[error("{0}")]
     Usage(String),
     /// What each of the replicas that were asked said.
+    #[error(fmt = unanswered)]
     Unanswered(Vec<(String, String)>),
     /// A replica answered with a problem: its title and detail.
+    #[error("{text}")]
     Problem {
         /// The HTTP status.
         status: u16,
@@ -77,6 +80,7 @@ pub enum Ended {
         document: Value,
     },
     /// Of several, some were done before it ended.
+    #[error("{why}\n{done}")]
     Partly {
         /// Which ones, in words.
         done: String,
@@ -84,24 +88,34 @@ pub enum Ended {
         why: Box<Ended>,
     },
     /// The answer is no, in these words.
+    #[error("{0}")]
     No(String),
     /// The directory cannot be used.
-    Directory(DirectoryError),
+    #[error(fmt = unusable_directory)]
+    Directory(#[from] DirectoryError),
     /// There is nothing of that name.
+    #[error("{0} is not there: name the data directory of a replica, or a backup")]
     NotThere(PathBuf),
     /// It is a file.
+    #[error("{0} is a file: name the directory that a replica's data lies in, or a backup")]
     NoDirectory(PathBuf),
     /// It holds no replica, or half of one.
+    #[error(fmt = not_a_replica)]
     NotFormatted(PathBuf),
     /// Its superblock cannot be used.
+    #[error("{0}: {1}")]
     Superblock(PathBuf, SuperblockError),
     /// Its agreed parameters cannot.
-    Agreed(AgreedError),
+    #[error("the superblock's agreed parameters: {0}")]
+    Agreed(#[from] AgreedError),
     /// Its logs cannot.
-    Recovery(RecoveryError),
+    #[error(transparent)]
+    Recovery(#[from] RecoveryError),
     /// Its slots cannot be evaluated again.
-    Retrace(RetraceError),
+    #[error(transparent)]
+    Retrace(#[from] RetraceError),
     /// A slot is asked for that is not there.
+    #[error("slot {asked} is not there: expected {first}, the checkpoint's, to {last}")]
     SlotNotKept {
         /// Which one.
         asked: Slot,
@@ -111,24 +125,34 @@ pub enum Ended {
         last: Slot,
     },
     /// A record that was whole cannot be read any more.
+    #[error("what was whole is not any more: {0}. Check the disk (dmesg, SMART)")]
     Unreadable(String),
     /// The archive or the backups lack what was asked for, or have it damaged.
+    #[error("{0}")]
     Archive(String),
     /// They do not have the point that was asked for.
+    #[error("{0}")]
     OutOfReach(Box<OutOfReach>),
     /// A journal of the data directory cannot be read.
-    Journal(assize_device::JournalError),
+    #[error(transparent)]
+    Journal(#[from] assize_device::JournalError),
     /// No backup, or nothing that came of one.
-    Backup(BackupError),
+    #[error(transparent)]
+    Backup(#[from] BackupError),
     /// A replica's configuration is refused.
+    #[error(transparent)]
     Config(ConfigError),
     /// A file does not say what a cluster agreed on.
+    #[error("{0}: {1}")]
     AgreedFile(PathBuf, AgreedFileError),
     /// A data directory cannot be formatted.
-    Format(FormatError),
+    #[error(transparent)]
+    Format(#[from] FormatError),
     /// A file cannot be read or written.
+    #[error("{0}: {1}")]
     Io(String, io::Error),
     /// What was written to is closed.
+    #[error("nobody reads what is written")]
     NobodyReads,
 }
 
@@ -190,71 +214,29 @@ impl Ended {
     }
 }
 
-impl From<assize_device::JournalError> for Ended {
-    fn from(error: assize_device::JournalError) -> Ended {
-        Ended::Journal(error)
-    }
+fn unanswered(said: &[(String, String)], f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    f.write_str("no replica answers; give where one is asked by HTTP with --http HOST:PORT")?;
+    said.iter().try_for_each(|(address, why)| write!(f, "\n  {address}: {why}"))
 }
 
-impl fmt::Display for Ended {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Ended::Usage(text) | Ended::No(text) => f.write_str(text),
-            Ended::Unanswered(said) => {
-                f.write_str("no replica answers; give where one is asked by HTTP with --http HOST:PORT")?;
-                said.iter().try_for_each(|(address, why)| write!(f, "\n  {address}: {why}"))
-            }
-            Ended::Problem { text, .. } => f.write_str(text),
-            Ended::Journal(error) => error.fmt(f),
-            Ended::Partly { done, why } => write!(f, "{why}\n{done}"),
-            Ended::Directory(DirectoryError::InUse { root }) => write!(
-                f,
-                "a replica runs on {}: stop it first, or ask it by HTTP; what runs changes while it is read",
-                root.display()
-            ),
-            Ended::Directory(DirectoryError::Io { root, error, .. })
-                if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) =>
-            {
-                not_a_replica(f, root)
-            }
-            Ended::Directory(error) => error.fmt(f),
-            Ended::NotThere(root) => {
-                write!(
-                    f,
-                    "{} is not there: name the data directory of a replica, or a backup",
-                    root.display()
-                )
-            }
-            Ended::NoDirectory(path) => write!(
-                f,
-                "{} is a file: name the directory that a replica's data lies in, or a backup",
-                path.display()
-            ),
-            Ended::NotFormatted(root) => not_a_replica(f, root),
-            Ended::Superblock(root, error) => write!(f, "{}: {error}", root.display()),
-            Ended::Agreed(error) => write!(f, "the superblock's agreed parameters: {error}"),
-            Ended::Recovery(error) => error.fmt(f),
-            Ended::Retrace(error) => error.fmt(f),
-            Ended::SlotNotKept { asked, first, last } => {
-                write!(f, "slot {asked} is not there: expected {first}, the checkpoint's, to {last}")
-            }
-            Ended::Archive(why) => f.write_str(why),
-            Ended::OutOfReach(refusal) => refusal.fmt(f),
-            Ended::Unreadable(why) => {
-                write!(f, "what was whole is not any more: {why}. Check the disk (dmesg, SMART)")
-            }
-            Ended::Backup(error) => error.fmt(f),
-            Ended::Config(error) => error.fmt(f),
-            Ended::AgreedFile(path, error) => write!(f, "{}: {error}", path.display()),
-            Ended::Format(error) => error.fmt(f),
-            Ended::Io(what, error) => write!(f, "{what}: {error}"),
-            Ended::NobodyReads => f.write_str("nobody reads what is written"),
+fn unusable_directory(error: &DirectoryError, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match error {
+        DirectoryError::InUse { root } => write!(
+            f,
+            "a replica runs on {}: stop it first, or ask it by HTTP; what runs changes while it is read",
+            root.display()
+        ),
+        DirectoryError::Io { root, error, .. }
+            if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) =>
+        {
+            not_a_replica(root, f)
         }
+        _ => write!(f, "{error}"),
     }
 }
 
 /// Whatever it is that shows it.
-fn not_a_replica(f: &mut fmt::Formatter<'_>, root: &Path) -> fmt::Result {
+fn not_a_replica(root: &Path, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     write!(
         f,
         "{} is not a replica's data directory: `assize format` was never run to its end there",
@@ -262,47 +244,9 @@ fn not_a_replica(f: &mut fmt::Formatter<'_>, root: &Path) -> fmt::Result {
     )
 }
 
-impl std::error::Error for Ended {}
-
-impl From<BackupError> for Ended {
-    fn from(error: BackupError) -> Ended {
-        Ended::Backup(error)
-    }
-}
-
-impl From<DirectoryError> for Ended {
-    fn from(error: DirectoryError) -> Ended {
-        Ended::Directory(error)
-    }
-}
-
-impl From<FormatError> for Ended {
-    fn from(error: FormatError) -> Ended {
-        Ended::Format(error)
-    }
-}
-
-impl From<AgreedError> for Ended {
-    fn from(error: AgreedError) -> Ended {
-        Ended::Agreed(error)
-    }
-}
-
-impl From<RecoveryError> for Ended {
-    fn from(error: RecoveryError) -> Ended {
-        Ended::Recovery(error)
-    }
-}
-
 impl From<DeviceError> for Ended {
     fn from(error: DeviceError) -> Ended {
         Ended::Recovery(RecoveryError::Device(error))
-    }
-}
-
-impl From<RetraceError> for Ended {
-    fn from(error: RetraceError) -> Ended {
-        Ended::Retrace(error)
     }
 }
 

@@ -1,26 +1,18 @@
 //! Files that a run ends with: whether they can be written is known before it begins.
 
-use std::fmt;
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 /// A file that cannot be written.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{path} cannot be written: {error}")]
 pub struct NotWritable {
     /// Which one.
     pub path: PathBuf,
     /// What the operating system said.
     pub error: io::Error,
 }
-
-impl fmt::Display for NotWritable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} cannot be written: {}", self.path.display(), self.error)
-    }
-}
-
-impl std::error::Error for NotWritable {}
 
 /// Files that can be written. What was made to find that out is removed again where nothing was written to it.
 #[derive(Debug, Default)]

@@ -1,6 +1,5 @@
 //! A report that was written before, read back. Whatever it lacks is said with the file's name: nothing is guessed.
 
-use std::fmt;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -104,7 +103,8 @@ const NUMBERS: [&str; 14] = [
 ];
 
 /// Why a file is not a report that can be used.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{file}: {what}")]
 pub struct SavedReportError {
     /// The file.
     pub file: String,
@@ -113,68 +113,41 @@ pub struct SavedReportError {
 }
 
 /// What is wrong with it.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum NoReport {
     /// It cannot be read.
+    #[error("it cannot be read: {0}")]
     Unreadable(io::Error),
     /// It ends before its JSON does.
+    #[error(
+        "the report ends in the middle, after {bytes} bytes: it was cut off, or is still being written; wait for \
+         the run's end, or run it again"
+    )]
     Truncated {
         /// Bytes that are there.
         bytes: usize,
     },
     /// It is not one JSON document.
+    #[error("it is not one JSON document: {0}; expected what --json writes")]
     NotJson(serde_json::Error),
     /// It is JSON, but not a report.
+    #[error("it is no report, since it has no \"schema\": \"{SCHEMA}\"; expected what --json writes")]
     NotOne,
     /// It is of another version.
+    #[error(
+        "it is a report of version {found}, and this program knows version {SCHEMA_VERSION}: compare it with the \
+         program that wrote it, or run it again"
+    )]
     OtherVersion {
         /// Which one.
         found: u64,
     },
     /// A member is not what it must be.
+    #[error("the report's \"{member}\" cannot be used: {why}; was it edited? Run it again")]
     Member {
         /// Which one.
         member: &'static str,
         /// What is wrong with it.
         why: String,
     },
-}
-
-impl fmt::Display for SavedReportError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: ", self.file)?;
-        match &self.what {
-            NoReport::Unreadable(error) => write!(f, "it cannot be read: {error}"),
-            NoReport::Truncated { bytes } => write!(
-                f,
-                "the report ends in the middle, after {bytes} bytes: it was cut off, or is still being written; \
-                 wait for the run's end, or run it again"
-            ),
-            NoReport::NotJson(error) => {
-                write!(f, "it is not one JSON document: {error}; expected what --json writes")
-            }
-            NoReport::NotOne => write!(
-                f,
-                "it is no report, since it has no \"schema\": \"{SCHEMA}\"; expected what --json writes"
-            ),
-            NoReport::OtherVersion { found } => write!(
-                f,
-                "it is a report of version {found}, and this program knows version {SCHEMA_VERSION}: compare it with \
-                 the program that wrote it, or run it again"
-            ),
-            NoReport::Member { member, why } => {
-                write!(f, "the report's \"{member}\" cannot be used: {why}; was it edited? Run it again")
-            }
-        }
-    }
-}
-
-impl std::error::Error for SavedReportError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match &self.what {
-            NoReport::Unreadable(error) => Some(error),
-            NoReport::NotJson(error) => Some(error),
-            _ => None,
-        }
-    }
 }

@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use assize_wal::operation::DeviceError;
 use assize_wal::{Block, OperationId, RecordLocation, SegmentId, SegmentReader};
 use assize_wire::LogId;
-use core::fmt;
 use zerocopy::IntoBytes;
 
 use crate::shortage::outlast;
@@ -269,19 +268,25 @@ impl Place {
 }
 
 /// Why a data directory cannot be used.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {
     /// Another process holds it.
+    #[error("{root} is in use by another process: stop it, or give this replica a directory of its own")]
     InUse {
         /// The directory.
         root: PathBuf,
     },
     /// It is a backup, which has forgotten what its replica promised after it.
+    #[error(
+        "{root} is a backup, and no replica is started on one: it has forgotten what was promised after it was \
+         taken. Restore it to an empty directory with `assizectl restore`"
+    )]
     Backup {
         /// The directory.
         root: PathBuf,
     },
     /// The operating system refused.
+    #[error("{doing} {root}: {error}")]
     Io {
         /// What was being done.
         doing: &'static str,
@@ -291,27 +296,6 @@ pub enum DirectoryError {
         error: io::Error,
     },
 }
-
-impl fmt::Display for DirectoryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DirectoryError::InUse { root } => write!(
-                f,
-                "{} is in use by another process: stop it, or give this replica a directory of its own",
-                root.display()
-            ),
-            DirectoryError::Backup { root } => write!(
-                f,
-                "{} is a backup, and no replica is started on one: it has forgotten what was promised after it was taken. \
-                 Restore it to an empty directory with `assizectl restore`",
-                root.display()
-            ),
-            DirectoryError::Io { doing, root, error } => write!(f, "{doing} {}: {error}", root.display()),
-        }
-    }
-}
-
-impl std::error::Error for DirectoryError {}
 
 /// A directory with a file of this name is a backup of a replica: it tells what of.
 pub const BACKUP_FILE: &str = "backup.json";

@@ -1,10 +1,10 @@
 //! The files of a replica's journals: what a start does with them (J7, J8), and how others read them (J10).
 
 use std::fs::{self, File, OpenOptions, TryLockError};
+use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use std::{fmt, io};
 
 use assize_wal::journal::{Contents, Journal, JournalFault, Journaled, Stamp, owner_of};
 use assize_wal::{BLOCK_BYTES, DeviceError, Superblock};
@@ -218,9 +218,14 @@ pub fn remove_predecessors(journals: &[JournalFile], label: &[u8]) -> usize {
 }
 
 /// Why a journal cannot be used.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum JournalError {
     /// Answered events may be gone with it (J8).
+    #[error(
+        "the journal {path} {fault}, and answered events may have been only there. If its filesystem is not \
+         mounted, mount it. Otherwise this counts as a lost disk: run `assizectl rejoin` with an empty data \
+         directory, or restore a backup. `assizectl backup take --without-journals` saves what the disk has"
+    )]
     Lost {
         /// Its file.
         path: PathBuf,
@@ -228,8 +233,10 @@ pub enum JournalError {
         fault: JournalFault,
     },
     /// Another process holds it.
+    #[error("another process uses the journal {0}: stop it; it may run on a copy of this data directory")]
     InUse(PathBuf),
     /// The operating system refused.
+    #[error("{doing} the journal {path}: {error}")]
     Host {
         /// What was being done.
         doing: &'static str,
@@ -239,35 +246,9 @@ pub enum JournalError {
         error: io::Error,
     },
     /// The disk did not take its records.
+    #[error(transparent)]
     Disk(DeviceError),
 }
-
-impl fmt::Display for JournalError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            JournalError::Lost { path, fault } => write!(
-                f,
-                "the journal {} {fault}, and answered events may have been only there. If its filesystem is not mounted, mount \
-                 it. Otherwise this counts as a lost disk: run `assizectl rejoin` with an empty data directory, or restore a backup. \
-                 `assizectl backup take --without-journals` saves what the disk has",
-                path.display()
-            ),
-            JournalError::InUse(path) => {
-                write!(
-                    f,
-                    "another process uses the journal {}: stop it; it may run on a copy of this data directory",
-                    path.display()
-                )
-            }
-            JournalError::Host { doing, path, error } => {
-                write!(f, "{doing} the journal {}: {error}", path.display())
-            }
-            JournalError::Disk(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for JournalError {}
 
 /// With `pread`, so that a poisoned line is an error and not a signal.
 fn contents_of(file: &File) -> Result<Contents, JournalFault> {

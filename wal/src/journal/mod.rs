@@ -24,7 +24,6 @@ pub use memory::TornMemory;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 
 use assize_wire::LogId;
 use assize_wire::canary::{self, Canary};
@@ -266,41 +265,32 @@ impl Contents {
 }
 
 /// Why a journal counts as a lost disk (J8).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JournalFault {
     /// There is none.
+    #[error("is missing")]
     Missing,
     /// The selector or its cell is damaged, or the file has another size.
+    #[error("has a damaged header")]
     Header,
     /// An entry is damaged.
+    #[error("has a damaged entry at position {position}")]
     Entry {
         /// Where it begins.
         position: u64,
     },
     /// It belongs to another data directory, or to another log.
+    #[error("belongs to another data directory")]
     Foreign,
     /// It is of an earlier start.
+    #[error("is older than the data directory")]
     Older,
     /// A later start has used it.
+    #[error("was used with a newer copy of the data directory")]
     Newer,
     /// The device has failed to save its caches since.
+    #[error("lies on a device that failed to save its caches, or no longer tells whether it did")]
     FailedSave,
-}
-
-impl fmt::Display for JournalFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            JournalFault::Missing => f.write_str("is missing"),
-            JournalFault::Header => f.write_str("has a damaged header"),
-            JournalFault::Entry { position } => write!(f, "has a damaged entry at position {position}"),
-            JournalFault::Foreign => f.write_str("belongs to another data directory"),
-            JournalFault::Older => f.write_str("is older than the data directory"),
-            JournalFault::Newer => f.write_str("was used with a newer copy of the data directory"),
-            JournalFault::FailedSave => f.write_str(
-                "lies on a device that failed to save its caches, or no longer tells whether it did",
-            ),
-        }
-    }
 }
 
 #[derive(Clone, Copy, Debug)]

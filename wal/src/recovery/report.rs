@@ -93,25 +93,45 @@ pub enum Loss {
 }
 
 /// Why a replica must not start.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoveryError {
     /// The device failed.
-    Device(DeviceError),
+    #[error(transparent)]
+    Device(#[from] DeviceError),
     /// An accept record is whole and its payload is not an accept: another version wrote it.
+    #[error("the accept at {location} is whole but cannot be read: start the version that wrote it")]
     Accept {
         /// Where it lies.
         location: RecordLocation,
     },
     /// What was durable is gone. A single replica has nobody to repair it from.
+    #[error(
+        "acknowledged data is lost, so this replica does not start and changes nothing. Copy the data directory \
+         away, check the disk, then restore a backup.{}",
+        Loss::lines(losses)
+    )]
     Lost {
         /// All of it.
         losses: Vec<Loss>,
     },
     /// What was durable is gone, and it is of a kind that peers do not repair piece by piece.
+    #[error(
+        "this replica lost what its peers cannot repair in place, so it does not start and changes nothing. Copy \
+         the data directory away, check the disk, then `assize rebuild --config FILE` and start it.{}",
+        Loss::lines(losses)
+    )]
     Rebuild {
         /// All of it.
         losses: Vec<Loss>,
     },
+}
+
+impl Loss {
+    /// Shows each loss on a new, indented line.
+    #[must_use]
+    pub fn lines(losses: &[Loss]) -> impl fmt::Display {
+        fmt::from_fn(move |f| losses.iter().try_for_each(|loss| write!(f, "\n  {loss}")))
+    }
 }
 
 impl fmt::Display for Loss {
@@ -162,42 +182,6 @@ impl fmt::Display for Loss {
                  those below {next}"
             ),
         }
-    }
-}
-
-impl fmt::Display for RecoveryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RecoveryError::Device(error) => error.fmt(f),
-            RecoveryError::Accept { location } => write!(
-                f,
-                "the accept at {location} is whole but cannot be read: start the version that wrote it"
-            ),
-            RecoveryError::Lost { losses } => {
-                write!(f, "acknowledged data is lost, so this replica does not start and changes nothing. ")?;
-                write!(f, "Copy the data directory away, check the disk, then restore a backup.")?;
-                losses.iter().try_for_each(|loss| write!(f, "\n  {loss}"))
-            }
-            RecoveryError::Rebuild { losses } => {
-                write!(
-                    f,
-                    "this replica lost what its peers cannot repair in place, so it does not start and changes "
-                )?;
-                write!(
-                    f,
-                    "nothing. Copy the data directory away, check the disk, then `assize rebuild --config FILE` and start it."
-                )?;
-                losses.iter().try_for_each(|loss| write!(f, "\n  {loss}"))
-            }
-        }
-    }
-}
-
-impl core::error::Error for RecoveryError {}
-
-impl From<DeviceError> for RecoveryError {
-    fn from(error: DeviceError) -> RecoveryError {
-        RecoveryError::Device(error)
     }
 }
 

@@ -5,16 +5,19 @@ use core::fmt;
 use super::VERSION;
 
 /// Why a copy is not whole.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SuperblockFault {
     /// It does not begin like one, or its counts are impossible.
+    #[error("not a superblock")]
     NotASuperblock,
     /// A format version that this program does not know.
+    #[error("of format version {found}, this program knows {VERSION}")]
     Version {
         /// The version found.
         found: u16,
     },
     /// The bytes do not match their checksum.
+    #[error("damaged: its checksum is {stored:08x}, its bytes give {computed:08x}")]
     Checksum {
         /// In the copy.
         stored: u32,
@@ -38,29 +41,25 @@ pub enum CopyReport {
 }
 
 /// Why there is no superblock to start from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SuperblockError {
     /// The directory was never formatted.
+    #[error(
+        "the data directory holds no superblock: format it first, or name the right one. If a restore into it was \
+         cut off, repeat that instead"
+    )]
     NotFormatted,
     /// Both copies are damaged, or contradict each other.
+    #[error(
+        "the superblock cannot be trusted (copy 0 is {}; copy 1 is {}): this replica's promises are unknown, so \
+         it must not start from this directory; restore it as a new cluster",
+        copies[0],
+        copies[1]
+    )]
     Corrupt {
         /// What was found.
         copies: [CopyReport; 2],
     },
-}
-
-impl fmt::Display for SuperblockFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SuperblockFault::NotASuperblock => write!(f, "not a superblock"),
-            SuperblockFault::Version { found } => {
-                write!(f, "of format version {found}, this program knows {VERSION}")
-            }
-            SuperblockFault::Checksum { stored, computed } => {
-                write!(f, "damaged: its checksum is {stored:08x}, its bytes give {computed:08x}")
-            }
-        }
-    }
 }
 
 impl fmt::Display for CopyReport {
@@ -72,25 +71,3 @@ impl fmt::Display for CopyReport {
         }
     }
 }
-
-impl fmt::Display for SuperblockError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SuperblockError::NotFormatted => {
-                write!(
-                    f,
-                    "the data directory holds no superblock: format it first, or name the right one. If a restore into it \
-                     was cut off, repeat that instead"
-                )
-            }
-            SuperblockError::Corrupt { copies: [first, second] } => write!(
-                f,
-                "the superblock cannot be trusted (copy 0 is {first}; copy 1 is {second}): this replica's promises are \
-                 unknown, so it must not start from this directory; restore it as a new cluster"
-            ),
-        }
-    }
-}
-
-impl core::error::Error for SuperblockFault {}
-impl core::error::Error for SuperblockError {}

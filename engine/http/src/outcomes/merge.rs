@@ -4,7 +4,6 @@
 //! Invariants: stripes come in ascending (slot, shard), each once; none at a slot above the one through which all
 //! shards are complete, so that nothing that comes later belongs before one that was given.
 
-use std::fmt;
 use std::sync::Arc;
 
 use assize_wire::annex::{Tag, Touched};
@@ -180,9 +179,10 @@ impl Found {
 }
 
 /// A chunk whose checksum is right, and which is not what this program writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ChunkError {
     /// It is not made of stripes and their outcomes.
+    #[error("a chunk of shard {shard}: {error}")]
     Malformed {
         /// Whose it is.
         shard: ShardId,
@@ -190,21 +190,11 @@ pub(super) enum ChunkError {
         error: PublishedError,
     },
     /// It was to hold a stripe at or behind a slot.
+    #[error("a chunk of shard {shard} lacks what it says that it has from slot {slot} on")]
     NotThere {
         /// Whose it is.
         shard: ShardId,
         /// The slot.
         slot: Slot,
     },
-}
-
-impl fmt::Display for ChunkError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ChunkError::Malformed { shard, error } => write!(f, "a chunk of shard {shard}: {error}"),
-            ChunkError::NotThere { shard, slot } => {
-                write!(f, "a chunk of shard {shard} lacks what it says that it has from slot {slot} on")
-            }
-        }
-    }
 }

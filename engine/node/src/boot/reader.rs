@@ -5,7 +5,6 @@ use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt;
 
 use assize_shards::{RestoreError, StripeBytes};
 use assize_wal::recovery::RecoveredSlot;
@@ -127,13 +126,19 @@ fn checked_record(
 }
 
 /// Why what recovery found cannot be taken up.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// The device failed.
+    #[error(transparent)]
     Device(DeviceError),
     /// A record that recovery has read, or found in its segment's contents, is not whole.
+    #[error(
+        "the record at {0} is damaged: check the disk (dmesg, SMART). Then rebuild this replica with \
+         `assize rebuild`, or restore a backup if it has no peers"
+    )]
     Changed(RecordLocation),
     /// The checkpoint has no part of a shard: it was formatted with fewer.
+    #[error("the checkpoint after slot {slot} has no part of shard {shard}")]
     NoPart {
         /// The checkpoint's slot.
         slot: Slot,
@@ -141,6 +146,10 @@ pub enum ReadError {
         shard: ShardId,
     },
     /// A shard's part is not what its head says.
+    #[error(
+        "shard {shard} cannot be taken up from the checkpoint after slot {slot}: {error}. Copy the data directory \
+         away, then start the program version that wrote it or restore a backup"
+    )]
     Restore {
         /// The checkpoint's slot.
         slot: Slot,
@@ -150,28 +159,3 @@ pub enum ReadError {
         error: RestoreError,
     },
 }
-
-impl fmt::Display for ReadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ReadError::Device(error) => error.fmt(f),
-            ReadError::Changed(location) => {
-                write!(
-                    f,
-                    "the record at {location} is damaged: check the disk (dmesg, SMART). Then rebuild this replica with \
-                     `assize rebuild`, or restore a backup if it has no peers"
-                )
-            }
-            ReadError::NoPart { slot, shard } => {
-                write!(f, "the checkpoint after slot {slot} has no part of shard {shard}")
-            }
-            ReadError::Restore { slot, shard, error } => write!(
-                f,
-                "shard {shard} cannot be taken up from the checkpoint after slot {slot}: {error}. Copy the data \
-                 directory away, then start the program version that wrote it or restore a backup"
-            ),
-        }
-    }
-}
-
-impl core::error::Error for ReadError {}

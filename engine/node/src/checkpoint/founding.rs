@@ -6,7 +6,6 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
 
 use assize_consensus::LogTip;
 use assize_shards::checkpoint::{Dealer, Dealing};
@@ -336,13 +335,16 @@ impl Dealing for Copying<'_, '_> {
 }
 
 /// Why it cannot be written.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FoundingError {
     /// There is no space.
+    #[error("no space is left: free some on this filesystem, and begin again")]
     Full,
     /// The device failed.
+    #[error(transparent)]
     Device(LogFailure),
     /// What was written was read back and is something else, or cannot be read.
+    #[error("{0}")]
     ReadBack(String),
 }
 
@@ -360,20 +362,6 @@ impl From<RetraceError> for FoundingError {
         FoundingError::ReadBack(alloc::format!("{error}"))
     }
 }
-
-impl fmt::Display for FoundingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            FoundingError::Full => {
-                f.write_str("no space is left: free some on this filesystem, and begin again")
-            }
-            FoundingError::Device(failure) => failure.fmt(f),
-            FoundingError::ReadBack(reason) => f.write_str(reason),
-        }
-    }
-}
-
-impl core::error::Error for FoundingError {}
 
 /// What a replica's first start goes on from.
 const INCARNATION: Incarnation = Incarnation(1);

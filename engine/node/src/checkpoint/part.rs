@@ -6,7 +6,6 @@ use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use core::fmt;
 use core::ops::Range;
 
 use assize_lanes::PieceHasher;
@@ -98,17 +97,25 @@ pub(super) enum Progress {
 }
 
 /// Why a part failed. The checkpoint before it stays active.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum PartFault {
     /// The log has no space.
+    #[error("there is no space for the part of shard {0}")]
     Full(ShardId),
     /// A record cannot be read back.
+    #[error("what was written cannot be read back: {0}")]
     Read(ReadFault),
     /// The same of a record of its runs.
+    #[error("what was written at {0} cannot be read back")]
     ReadRun(RecordLocation),
     /// What was read back is not what the memory, or the peer, said.
+    #[error(
+        "the part of shard {0} was read back and is not what was in memory: this machine's memory or disk is not \
+         to be trusted"
+    )]
     Differs(ShardId),
     /// A peer sent something else than a record of this shard's part.
+    #[error("what came from a peer is no record of the part of shard {0}")]
     Foreign(ShardId),
 }
 
@@ -563,24 +570,6 @@ impl PartFault {
             _ => self.to_string(),
         };
         PartFailure { reason, sent_wrong, no_space: matches!(self, PartFault::Full(_)) }
-    }
-}
-
-impl fmt::Display for PartFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PartFault::Full(shard) => write!(f, "there is no space for the part of shard {shard}"),
-            PartFault::Read(fault) => write!(f, "what was written cannot be read back: {fault}"),
-            PartFault::ReadRun(location) => write!(f, "what was written at {location} cannot be read back"),
-            PartFault::Foreign(shard) => {
-                write!(f, "what came from a peer is no record of the part of shard {shard}")
-            }
-            PartFault::Differs(shard) => write!(
-                f,
-                "the part of shard {shard} was read back and is not what was in memory: this machine's memory or disk \
-                 is not to be trusted"
-            ),
-        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! How a checkpoint ended.
 
 use alloc::string::String;
-use core::fmt;
 
 use assize_wire::{ReplicaId, Slot};
 
@@ -15,11 +14,16 @@ pub struct CheckpointEnd {
 }
 
 /// Why a checkpoint came to nothing.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CheckpointFailure {
     /// A part of it failed here.
+    #[error("{0}")]
     Part(String),
     /// What a peer sent of it is not what was reported (C7).
+    #[error(
+        "what replica {from} sent of it is not what was reported: {reason}. Its memory or this machine's is not \
+         to be trusted"
+    )]
     SentWrong {
         /// The peer that sent the last of it.
         from: ReplicaId,
@@ -27,25 +31,11 @@ pub enum CheckpointFailure {
         reason: String,
     },
     /// It was whole, and too few replicas had reported the same when the next one began (C7).
+    #[error(
+        "{reports} replicas had reported their digests of it when the next one began, too few for it to count"
+    )]
     Unreported {
         /// How many had reported any.
         reports: usize,
     },
-}
-
-impl fmt::Display for CheckpointFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            CheckpointFailure::Part(reason) => f.write_str(reason),
-            CheckpointFailure::SentWrong { from, reason } => write!(
-                f,
-                "what replica {from} sent of it is not what was reported: {reason}. Its memory or this machine's is not to \
-                 be trusted"
-            ),
-            CheckpointFailure::Unreported { reports } => write!(
-                f,
-                "{reports} replicas had reported their digests of it when the next one began, too few for it to count"
-            ),
-        }
-    }
 }

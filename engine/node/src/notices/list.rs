@@ -22,25 +22,45 @@ pub enum ListEnd {
 }
 
 /// Why an order is refused.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ListRefused {
     /// This version of the engine is in force, and it has no lists.
+    #[error(
+        "version {0} of the engine is in force, and it cannot change members or parameters: run this program on \
+         all replicas, then `assizectl upgrade`"
+    )]
     OldEngine(EngineVersion),
     /// Another order is under way.
+    #[error("somebody else's order is under way: see how that ends")]
     UnderWay,
     /// The operator saw another list than the newest, which has this number.
+    #[error("the members have changed meanwhile, to list {0}: look at them, and order it again")]
     Changed(u32),
     /// No member ever had this id.
+    #[error("there is no member {0}: `assizectl members` shows the ids")]
     NoSuchMember(ReplicaId),
     /// That member has this address.
+    #[error(
+        "{1} is the address of member {0}: choose another. To give that member a new disk, use `assizectl rejoin`"
+    )]
     AddressTaken(ReplicaId, Address),
     /// There would be more than [`MEMBERS_MAX`] members.
+    #[error("a cluster has {MEMBERS_MAX} members at most: remove one first")]
     TooManyMembers,
     /// Every id, or every number of a list, was given out.
+    #[error(
+        "all 255 ids were given out: replace a machine with `assizectl members move` and `assizectl rejoin`, \
+         which keep its id"
+    )]
     UsedUp,
     /// So many members would wish to vote.
+    #[error(fmt = wrong_voters)]
     Voters(usize),
     /// `copies` would be more than the voters.
+    #[error(
+        "`copies` would be {copies} with {voters} voter(s), so nothing could be published: choose a lower number \
+         with `assizectl members set --copies`, or `--copies majority`"
+    )]
     Copies {
         /// `copies`.
         copies: u8,
@@ -48,8 +68,15 @@ pub enum ListRefused {
         voters: usize,
     },
     /// A capacity would fall from this value.
+    #[error("a capacity can only rise, and this one is {0}")]
     CapacityFalls(u32),
     /// This member's host lacks the memory.
+    #[error(
+        "full tables would take {} MiB, and the host of member {of} has {} MiB: choose less, or replace that \
+         machine first",
+        needs >> 20,
+        has >> 20
+    )]
     Memory {
         /// The member.
         of: ReplicaId,
@@ -59,6 +86,7 @@ pub enum ListRefused {
         needs: u64,
     },
     /// The cluster would survive fewer failures, and the operator has not confirmed that.
+    #[error("the cluster survives the loss of {before} voter(s), and would survive that of {after}")]
     Weaker {
         /// How many it survives.
         before: usize,
@@ -66,19 +94,29 @@ pub enum ListRefused {
         after: usize,
     },
     /// This member may have the only copy of answered events, and the operator has not confirmed that it goes.
+    #[error(
+        "member {0} has withdrawn, so its disk may have the only copy of answered events: keep its data directory"
+    )]
     OnlyCopy(ReplicaId),
     /// The cluster cannot change its list now.
+    #[error(transparent)]
     Waits(ListWaits),
 }
 
 /// Why the next list is not formed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ListWaits {
     /// So many members wish to vote, which is an even number.
+    #[error("{0} members wish to vote, and a cluster has 1, 3 or 5 voters: add or remove one more")]
     Even(usize),
     /// This member is needed as a voter.
+    #[error("member {0} {1}")]
     Unfit(ReplicaId, Unfit),
     /// The new voters that are fit lie in too few failure domains.
+    #[error(
+        "the voters that are fit would lie in {distinct} failure domain(s), and `copies` would be {copies}: start \
+         the others, or give each a failure_domain of its own"
+    )]
     Domains {
         /// In how many.
         distinct: usize,
@@ -86,8 +124,16 @@ pub enum ListWaits {
         copies: u8,
     },
     /// This member gives up none of its slots (N12).
+    #[error(
+        "member {0} guards its slots, since a disk was set back: start all other replicas, and let the one with \
+         that disk rejoin"
+    )]
     Guards(ReplicaId),
     /// The leader's slots are not published.
+    #[error(
+        "the cluster does not publish, so it cannot change: start the voters that are down, or give each a new \
+         disk with `assizectl rejoin`. If it only answers very slowly, lower the load"
+    )]
     Unpublished,
 }
 
@@ -113,80 +159,12 @@ impl fmt::Display for ListEnd {
     }
 }
 
-impl fmt::Display for ListRefused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ListRefused::OldEngine(version) => write!(
-                f,
-                "version {version} of the engine is in force, and it cannot change members or parameters: run this \
-                 program on all replicas, then `assizectl upgrade`"
-            ),
-            ListRefused::UnderWay => f.write_str("somebody else's order is under way: see how that ends"),
-            ListRefused::Changed(number) => {
-                write!(f, "the members have changed meanwhile, to list {number}: look at them, and order it again")
-            }
-            ListRefused::NoSuchMember(id) => write!(f, "there is no member {id}: `assizectl members` shows the ids"),
-            ListRefused::AddressTaken(id, address) => write!(
-                f,
-                "{address} is the address of member {id}: choose another. To give that member a new disk, use \
-                 `assizectl rejoin`"
-            ),
-            ListRefused::TooManyMembers => write!(f, "a cluster has {MEMBERS_MAX} members at most: remove one first"),
-            ListRefused::UsedUp => f.write_str(
-                "all 255 ids were given out: replace a machine with `assizectl members move` and `assizectl rejoin`, \
-                 which keep its id",
-            ),
-            ListRefused::Voters(0) => f.write_str("no voter would be left: add the new voters first"),
-            ListRefused::Voters(voters) => {
-                write!(f, "{voters} members would vote, and 5 may: add the others with --learner, or use `replace`")
-            }
-            ListRefused::Copies { copies, voters } => write!(
-                f,
-                "`copies` would be {copies} with {voters} voter(s), so nothing could be published: choose a lower \
-                 number with `assizectl members set --copies`, or `--copies majority`"
-            ),
-            ListRefused::CapacityFalls(now) => write!(f, "a capacity can only rise, and this one is {now}"),
-            ListRefused::Memory { of, has, needs } => write!(
-                f,
-                "full tables would take {} MiB, and the host of member {of} has {} MiB: choose less, or replace that \
-                 machine first",
-                needs >> 20,
-                has >> 20
-            ),
-            ListRefused::Weaker { before, after } => {
-                write!(f, "the cluster survives the loss of {before} voter(s), and would survive that of {after}")
-            }
-            ListRefused::OnlyCopy(id) => write!(
-                f,
-                "member {id} has withdrawn, so its disk may have the only copy of answered events: keep its data \
-                 directory"
-            ),
-            ListRefused::Waits(waits) => waits.fmt(f),
-        }
-    }
-}
-
-impl fmt::Display for ListWaits {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ListWaits::Even(voters) => {
-                write!(f, "{voters} members wish to vote, and a cluster has 1, 3 or 5 voters: add or remove one more")
-            }
-            ListWaits::Unfit(id, unfit) => write!(f, "member {id} {unfit}"),
-            ListWaits::Domains { distinct, copies } => write!(
-                f,
-                "the voters that are fit would lie in {distinct} failure domain(s), and `copies` would be {copies}: \
-                 start the others, or give each a failure_domain of its own"
-            ),
-            ListWaits::Guards(id) => write!(
-                f,
-                "member {id} guards its slots, since a disk was set back: start all other replicas, and let the one \
-                 with that disk rejoin"
-            ),
-            ListWaits::Unpublished => f.write_str(
-                "the cluster does not publish, so it cannot change: start the voters that are down, or give each a \
-                 new disk with `assizectl rejoin`. If it only answers very slowly, lower the load",
-            ),
-        }
+fn wrong_voters(voters: &usize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match voters {
+        0 => f.write_str("no voter would be left: add the new voters first"),
+        _ => write!(
+            f,
+            "{voters} members would vote, and 5 may: add the others with --learner, or use `replace`"
+        ),
     }
 }

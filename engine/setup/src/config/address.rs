@@ -56,19 +56,12 @@ pub(super) const ADDRESS_FORM: &str = "\"host:port\" with a host name, an IPv4 a
     address in brackets, such as \"localhost:7400\"";
 
 /// The text is not `host:port`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid value: string \"{found}\", expected {ADDRESS_FORM}")]
 pub struct AddressError {
     /// What was given.
     pub found: String,
 }
-
-impl fmt::Display for AddressError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "invalid value: string \"{}\", expected {ADDRESS_FORM}", self.found)
-    }
-}
-
-impl std::error::Error for AddressError {}
 
 impl FromStr for Address {
     type Err = AddressError;

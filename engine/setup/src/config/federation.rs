@@ -326,35 +326,30 @@ impl ConfigFile {
 }
 
 /// Why a file does not hold a secret.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum SecretError {
     /// It cannot be read or written.
+    #[error(fmt = secret_io)]
     Io(io::Error),
     /// Everybody on this machine may read or change it.
+    #[error("others may use it (mode {mode:o}): `chmod 600` it")]
     Open {
         /// Its permissions.
         mode: u32,
     },
     /// It is not 64 hexadecimal digits.
+    #[error("not 64 hexadecimal digits on each of one or two lines")]
     Malformed,
 }
 
-impl fmt::Display for SecretError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            SecretError::Io(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                f.write_str("it is there already and may be a cluster's: keep it, or choose another name")
-            }
-            SecretError::Io(error) => error.fmt(f),
-            SecretError::Open { mode } => {
-                write!(f, "others may use it (mode {mode:o}): `chmod 600` it")
-            }
-            SecretError::Malformed => f.write_str("not 64 hexadecimal digits on each of one or two lines"),
+fn secret_io(error: &io::Error, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match error.kind() {
+        io::ErrorKind::AlreadyExists => {
+            f.write_str("it is there already and may be a cluster's: keep it, or choose another name")
         }
+        _ => write!(f, "{error}"),
     }
 }
-
-impl std::error::Error for SecretError {}
 
 /// The secret in a file, and a second one while it is being replaced.
 ///

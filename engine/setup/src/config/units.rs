@@ -16,21 +16,14 @@ pub(super) const DURATION_FORM: &str =
     "a whole number with a unit: ns, us, ms, s, m, h or d, such as 500ms or 24h";
 
 /// A number that does not read as a count, a size or a duration.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("must be {accepted}, not \"{found}\"")]
 pub struct UnitError {
     /// What was given.
     pub found: String,
     /// What would have been accepted.
     pub accepted: &'static str,
 }
-
-impl fmt::Display for UnitError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "must be {}, not \"{}\"", self.accepted, self.found)
-    }
-}
-
-impl std::error::Error for UnitError {}
 
 /// Reads a count such as `8190`, `1_000`, `10M` or `1Mi`.
 ///

@@ -12,30 +12,26 @@ use super::library::{Library, done, library, made, text};
 use crate::config::FederationSection;
 
 /// What keeps a host from opening a device.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Missing {
     /// libibverbs, in the loader's words.
+    #[error("{0}")]
     Library(String),
     /// The device; the host has `others`.
+    #[error(fmt = no_device)]
     Device { name: String, others: Vec<String> },
     /// The right to use it, or its port, in the system's words.
+    #[error("{0}")]
     Access(String),
     /// The entry of the port's table of addresses, which has so many.
+    #[error("no GID {index}: the port's table has {entries}")]
     Gid { index: u8, entries: i32 },
 }
 
-impl fmt::Display for Missing {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Missing::Library(why) | Missing::Access(why) => f.write_str(why),
-            Missing::Device { name, others } if others.is_empty() => {
-                write!(f, "no device {name}: this host shows no RDMA device")
-            }
-            Missing::Device { name, others } => {
-                write!(f, "no device {name}: this host has {}", others.join(", "))
-            }
-            Missing::Gid { index, entries } => write!(f, "no GID {index}: the port's table has {entries}"),
-        }
+fn no_device(name: &str, others: &[String], f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match others {
+        [] => write!(f, "no device {name}: this host shows no RDMA device"),
+        _ => write!(f, "no device {name}: this host has {}", others.join(", ")),
     }
 }
 

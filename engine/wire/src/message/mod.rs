@@ -7,8 +7,6 @@ mod read;
 mod refused;
 mod submit;
 
-use core::fmt;
-
 use crate::ReplicaId;
 
 pub use handshake::{Hello, Welcome};
@@ -42,11 +40,13 @@ fn leader_of_byte(byte: u8) -> Option<ReplicaId> {
 }
 
 /// What is wrong with a frame's payload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MessageError {
     /// It ends before what it names does, or goes on after it.
+    #[error("the payload's length is not that of what it names")]
     Truncated,
     /// A count or a length out of range.
+    #[error("a count or length of {found}; expected 1 to {max}")]
     BadCount {
         /// What was found.
         found: usize,
@@ -54,39 +54,24 @@ pub enum MessageError {
         max: usize,
     },
     /// No such status.
+    #[error("status {found} is unknown")]
     UnknownStatus {
         /// Its number.
         found: u8,
     },
     /// No such refusal.
+    #[error("refusal {found} is unknown")]
     UnknownCode {
         /// Its number.
         found: u16,
     },
     /// No such consistency.
+    #[error("consistency {found} is unknown; 1 is local, 2 linearizable")]
     UnknownConsistency {
         /// Its number.
         found: u8,
     },
 }
-
-impl fmt::Display for MessageError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MessageError::Truncated => f.write_str("the payload's length is not that of what it names"),
-            MessageError::BadCount { found, max } => {
-                write!(f, "a count or length of {found}; expected 1 to {max}")
-            }
-            MessageError::UnknownStatus { found } => write!(f, "status {found} is unknown"),
-            MessageError::UnknownCode { found } => write!(f, "refusal {found} is unknown"),
-            MessageError::UnknownConsistency { found } => {
-                write!(f, "consistency {found} is unknown; 1 is local, 2 linearizable")
-            }
-        }
-    }
-}
-
-impl core::error::Error for MessageError {}
 
 #[cfg(test)]
 mod tests {

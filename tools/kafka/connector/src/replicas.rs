@@ -1,7 +1,6 @@
 //! The cluster. The replica on this host tells where the others are; after that any of them will do.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::io::{BufRead, BufReader, Read};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -39,22 +38,14 @@ struct Known {
 }
 
 /// Why a replica gives no outcomes after a position.
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum Refusal {
     /// It has none before this position.
+    #[error("the oldest position is {0}")]
     Gone(String),
     /// A restore has kept only the slots through this one.
+    #[error("a restore has given up this position, and kept the slots through {0}")]
     Undone(u64),
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Refusal::Gone(oldest) => write!(f, "the oldest position is {oldest}"),
-            Refusal::Undone(slot) => {
-                write!(f, "a restore has given up this position, and kept the slots through {slot}")
-            }
-        }
-    }
 }
 
 impl Replicas {

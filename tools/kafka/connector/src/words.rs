@@ -1,18 +1,11 @@
 //! What went wrong, in an operator's words.
 
-use std::fmt;
-
 use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
 
 /// A sentence that says what happened. Nothing here acts on the kind of an error: a task begins again after any.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub(crate) struct Failure(pub(crate) String);
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 macro_rules! says_it_itself {
     ($($error:ty),*) => {$(
