@@ -532,23 +532,28 @@ impl RawHeader {
 }
 
 /// Why the bytes at a place are not the record that belongs there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordFault {
     /// Zeros: nothing was written here.
+    #[error("nothing was written there")]
     Blank,
     /// Bytes that do not begin with a record's magic number.
+    #[error("the bytes there do not begin a record")]
     NotARecord,
     /// A format version that this program does not know.
+    #[error("a record of format version {found}, this program knows {VERSION} and {VERSION_PACKED}")]
     Version {
         /// The version found.
         found: u16,
     },
     /// A record kind that this program does not know.
+    #[error("a record of unknown kind {found}")]
     Kind {
         /// The kind found.
         found: u8,
     },
     /// A record of another log or replica.
+    #[error("a record of log {log} of replica {replica}")]
     Foreign {
         /// Its log.
         log: LogId,
@@ -556,6 +561,7 @@ pub enum RecordFault {
         replica: ReplicaId,
     },
     /// A record that belongs at another offset: left from an earlier use, or a misdirected write.
+    #[error("a record that belongs at log offset {found}, not {expected}")]
     Misplaced {
         /// The offset it names.
         found: u64,
@@ -563,11 +569,13 @@ pub enum RecordFault {
         expected: u64,
     },
     /// An impossible length.
+    #[error("a record of impossible length {found}")]
     Length {
         /// The payload length found.
         found: u32,
     },
     /// The bytes do not match their checksum.
+    #[error("a record whose checksum is {stored:08x} and whose bytes give {computed:08x}")]
     Checksum {
         /// In the header.
         stored: u32,
@@ -575,10 +583,13 @@ pub enum RecordFault {
         computed: u32,
     },
     /// The stripe's bytes do not match its identity.
+    #[error("a stripe whose bytes do not match its hash")]
     StripeHash,
     /// Its payload is said to be packed, and cannot be unpacked.
+    #[error("a record that cannot be unpacked")]
     Packing,
     /// It does not follow the record before it.
+    #[error("a record that follows one with checksum {found:08x}, not {expected:08x}")]
     Chain {
         /// The checksum it names.
         found: u32,
@@ -586,6 +597,7 @@ pub enum RecordFault {
         expected: u32,
     },
     /// It was written by an incarnation before the one its place belongs to (L5: void).
+    #[error("a record of incarnation {found}, void where incarnation {least} writes")]
     Void {
         /// Its incarnation.
         found: Incarnation,
@@ -593,49 +605,15 @@ pub enum RecordFault {
         least: Incarnation,
     },
     /// The segment is not there, or the log ends with it.
+    #[error("there is no such segment")]
     NoSegment,
     /// The device cannot read a block of it.
+    #[error("the device cannot read the block at {block}")]
     Unreadable {
         /// The block.
         block: RecordLocation,
     },
 }
-
-impl fmt::Display for RecordFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RecordFault::Blank => write!(f, "nothing was written there"),
-            RecordFault::NotARecord => write!(f, "the bytes there do not begin a record"),
-            RecordFault::Version { found } => {
-                write!(
-                    f,
-                    "a record of format version {found}, this program knows {VERSION} and {VERSION_PACKED}"
-                )
-            }
-            RecordFault::Kind { found } => write!(f, "a record of unknown kind {found}"),
-            RecordFault::Foreign { log, replica } => write!(f, "a record of log {log} of replica {replica}"),
-            RecordFault::Misplaced { found, expected } => {
-                write!(f, "a record that belongs at log offset {found}, not {expected}")
-            }
-            RecordFault::Length { found } => write!(f, "a record of impossible length {found}"),
-            RecordFault::Checksum { stored, computed } => {
-                write!(f, "a record whose checksum is {stored:08x} and whose bytes give {computed:08x}")
-            }
-            RecordFault::Packing => write!(f, "a record that cannot be unpacked"),
-            RecordFault::StripeHash => write!(f, "a stripe whose bytes do not match its hash"),
-            RecordFault::Chain { found, expected } => {
-                write!(f, "a record that follows one with checksum {found:08x}, not {expected:08x}")
-            }
-            RecordFault::Void { found, least } => {
-                write!(f, "a record of incarnation {found}, void where incarnation {least} writes")
-            }
-            RecordFault::NoSegment => write!(f, "there is no such segment"),
-            RecordFault::Unreadable { block } => write!(f, "the device cannot read the block at {block}"),
-        }
-    }
-}
-
-impl core::error::Error for RecordFault {}
 
 /// The header as it lies on the device.
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]

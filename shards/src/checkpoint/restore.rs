@@ -3,7 +3,6 @@
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::fmt;
 
 use assize_domain::DomainRegistry;
 use assize_wire::canary::{self, Canary};
@@ -254,15 +253,21 @@ impl ShardRestore {
 }
 
 /// Why a part cannot be taken up. Its records were whole, so a program has written something else than it meant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RestoreError {
     /// A record of entities cannot be read.
+    #[error(transparent)]
     Payload(CheckpointError),
     /// A record of keys is not one, or not the next.
+    #[error(transparent)]
     Keys(KeysError),
     /// The summary of a run is none.
+    #[error(transparent)]
     Damage(Damage),
     /// A state is over the limit of the domains that this program has.
+    #[error(
+        "entity {entity} of domain {domain} has a state of {bytes} bytes, more than this program's domains take"
+    )]
     StateTooLong {
         /// The domain.
         domain: DomainId,
@@ -272,6 +277,7 @@ pub enum RestoreError {
         bytes: usize,
     },
     /// An entity is there twice.
+    #[error("entity {entity} of domain {domain} is in the checkpoint twice")]
     EntityTwice {
         /// The domain.
         domain: DomainId,
@@ -279,6 +285,10 @@ pub enum RestoreError {
         entity: EntityId,
     },
     /// The entities are not those that the head digests.
+    #[error(
+        "the {found} entities of shard {shard} in the checkpoint after slot {slot} are not the {expected} that \
+         its head is about"
+    )]
     Entities {
         /// The checkpoint's slot.
         slot: Slot,
@@ -290,6 +300,7 @@ pub enum RestoreError {
         expected: u64,
     },
     /// Keys are missing at the end.
+    #[error("keys {found} to {expected} of shard {shard} are missing")]
     MissingKeys {
         /// The shard.
         shard: ShardId,
@@ -299,30 +310,3 @@ pub enum RestoreError {
         expected: u64,
     },
 }
-
-impl fmt::Display for RestoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RestoreError::Payload(error) => error.fmt(f),
-            RestoreError::Keys(error) => error.fmt(f),
-            RestoreError::Damage(damage) => damage.fmt(f),
-            RestoreError::StateTooLong { domain, entity, bytes } => write!(
-                f,
-                "entity {entity} of domain {domain} has a state of {bytes} bytes, more than this program's domains take"
-            ),
-            RestoreError::EntityTwice { domain, entity } => {
-                write!(f, "entity {entity} of domain {domain} is in the checkpoint twice")
-            }
-            RestoreError::Entities { slot, shard, found, expected } => write!(
-                f,
-                "the {found} entities of shard {shard} in the checkpoint after slot {slot} are not the {expected} that \
-                 its head is about"
-            ),
-            RestoreError::MissingKeys { shard, found, expected } => {
-                write!(f, "keys {found} to {expected} of shard {shard} are missing")
-            }
-        }
-    }
-}
-
-impl core::error::Error for RestoreError {}

@@ -3,7 +3,6 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use core::fmt;
 
 use crate::Name;
 
@@ -56,38 +55,23 @@ pub struct RunRecord {
 }
 
 /// What a shard cannot go on after. A failed read never means that something is absent (G3).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
     /// This cannot be read, or is not what was written.
+    #[error("log {} has something else at byte {} than was written there", .0.log, .0.offset)]
     Disk(Place),
     /// The record of an unchanged entity has changed (G19).
+    #[error("entity {} of domain {} has changed in memory by itself", .0.id(), .0.domain())]
     Record(Name),
     /// A key, or the answer that it keeps, has changed in memory (W6).
+    #[error("a key or its stored answer has changed in memory by itself")]
     Key,
     /// The summary of a run, or a table of cold keys, has changed in memory (G19).
+    #[error("an index of what lies on the disk has changed in memory by itself")]
     Summary,
     /// The entities on the disk do not come to the sum of their checkpoint (G18).
+    #[error("the entities on the disk are not those that their checkpoint is about")]
     Sum,
-}
-
-impl fmt::Display for Damage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Damage::Disk(Place { log, offset, .. }) => {
-                write!(f, "log {log} has something else at byte {offset} than was written there")
-            }
-            Damage::Record(name) => {
-                write!(f, "entity {} of domain {} has changed in memory by itself", name.id(), name.domain())
-            }
-            Damage::Key => f.write_str("a key or its stored answer has changed in memory by itself"),
-            Damage::Summary => {
-                f.write_str("an index of what lies on the disk has changed in memory by itself")
-            }
-            Damage::Sum => {
-                f.write_str("the entities on the disk are not those that their checkpoint is about")
-            }
-        }
-    }
 }
 
 /// A shard's requests, and the answers that nobody has taken yet.

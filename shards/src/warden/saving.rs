@@ -9,7 +9,6 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::fmt;
 use core::ops::Range;
 
 use assize_lanes::PieceHasher;
@@ -380,9 +379,10 @@ impl Warden {
 }
 
 /// Why keys of a checkpoint cannot be taken up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeysError {
     /// Not whole keys, or not the ones that follow.
+    #[error("{bytes} bytes of keys from number {first} do not follow on those below {wanted}")]
     Shape {
         /// Bytes of the record's payload.
         bytes: usize,
@@ -392,31 +392,17 @@ pub enum KeysError {
         wanted: u64,
     },
     /// A key that no Warden would have at this place: undecided, expired, out of order or there twice.
+    #[error("key {number} is not one that a Warden keeps there")]
     Entry {
         /// Its number.
         number: u64,
     },
     /// More keys than may be live.
+    #[error("more keys are live than the {capacity} that may be")]
     TooMany {
         /// How many may be.
         capacity: u64,
     },
 }
-
-impl fmt::Display for KeysError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            KeysError::Shape { bytes, first, wanted } => {
-                write!(f, "{bytes} bytes of keys from number {first} do not follow on those below {wanted}")
-            }
-            KeysError::Entry { number } => write!(f, "key {number} is not one that a Warden keeps there"),
-            KeysError::TooMany { capacity } => {
-                write!(f, "more keys are live than the {capacity} that may be")
-            }
-        }
-    }
-}
-
-impl core::error::Error for KeysError {}
 
 const _: () = assert!(ENTRY_WORDS * 8 == SAVED_KEY_BYTES, "a key is written as it is kept");

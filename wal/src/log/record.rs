@@ -54,26 +54,18 @@ impl ReadRecord {
 }
 
 /// No segment can take the record. Nothing changed; the record is handed back.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the log has no room for a {} of {} bytes: the replica is busy until space is freed",
+    .entry.kind(),
+    .buffer.payload_len()
+)]
 pub struct LogFull {
     /// As it was given.
     pub entry: Entry,
     /// As it was given.
     pub buffer: BlockBuffer,
 }
-
-impl fmt::Display for LogFull {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "the log has no room for a {} of {} bytes: the replica is busy until space is freed",
-            self.entry.kind(),
-            self.buffer.payload_len()
-        )
-    }
-}
-
-impl core::error::Error for LogFull {}
 
 /// A write, flush or preparation failed. It is never retried: whether it is on the disk is unknown, and a second
 /// flush may report success for pages that the first one lost. The replica must stop and recover (L3).
@@ -100,9 +92,10 @@ impl fmt::Display for LogFailure {
 impl core::error::Error for LogFailure {}
 
 /// Why a record could not be read back.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadFault {
     /// The device could not read.
+    #[error("reading {location}: {error}")]
     Device {
         /// What was to be read.
         location: RecordLocation,
@@ -110,6 +103,7 @@ pub enum ReadFault {
         error: DeviceError,
     },
     /// What it read is not the record.
+    #[error("at {location}: {fault}")]
     Record {
         /// What was to be read.
         location: RecordLocation,
@@ -117,17 +111,6 @@ pub enum ReadFault {
         fault: RecordFault,
     },
 }
-
-impl fmt::Display for ReadFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ReadFault::Device { location, error } => write!(f, "reading {location}: {error}"),
-            ReadFault::Record { location, fault } => write!(f, "at {location}: {fault}"),
-        }
-    }
-}
-
-impl core::error::Error for ReadFault {}
 
 /// Decodes and checks a whole record that lies at a logical offset.
 pub fn check_record(

@@ -1,14 +1,13 @@
 //! What is wrong with the payload of a frame between replicas.
 
-use core::fmt;
-
 use super::PeerKind;
 use crate::manifest::ManifestError;
 
 /// What is wrong with a payload.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerMessageError {
     /// It ends before what it names does, or goes on after it.
+    #[error("the {bytes} bytes of a {kind:?} are not as many as what it names")]
     Length {
         /// What it carries.
         kind: PeerKind,
@@ -16,6 +15,7 @@ pub enum PeerMessageError {
         bytes: usize,
     },
     /// A count out of range.
+    #[error("a count of {found}; expected up to {max}")]
     BadCount {
         /// What was found.
         found: usize,
@@ -23,6 +23,7 @@ pub enum PeerMessageError {
         max: usize,
     },
     /// A number that stands for nothing, or reserved bytes in use.
+    #[error("{found} in '{field}' stands for nothing")]
     BadValue {
         /// The field.
         field: &'static str,
@@ -30,36 +31,18 @@ pub enum PeerMessageError {
         found: u64,
     },
     /// It is not the archive of a message.
+    #[error("the payload of a {kind:?} is no message")]
     NotAnArchive {
         /// What it says it carries.
         kind: PeerKind,
     },
     /// A manifest inside is not one.
+    #[error("in a message of the Docket: {0}")]
     Manifest(ManifestError),
     /// The kind carries nothing of this sort.
+    #[error("{kind:?} is not expected here")]
     NotAMessage {
         /// The kind.
         kind: PeerKind,
     },
 }
-
-impl fmt::Display for PeerMessageError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PeerMessageError::Length { kind, bytes } => {
-                write!(f, "the {bytes} bytes of a {kind:?} are not as many as what it names")
-            }
-            PeerMessageError::BadCount { found, max } => {
-                write!(f, "a count of {found}; expected up to {max}")
-            }
-            PeerMessageError::BadValue { field, found } => {
-                write!(f, "{found} in '{field}' stands for nothing")
-            }
-            PeerMessageError::NotAnArchive { kind } => write!(f, "the payload of a {kind:?} is no message"),
-            PeerMessageError::Manifest(error) => write!(f, "in a message of the Docket: {error}"),
-            PeerMessageError::NotAMessage { kind } => write!(f, "{kind:?} is not expected here"),
-        }
-    }
-}
-
-impl core::error::Error for PeerMessageError {}

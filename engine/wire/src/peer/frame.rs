@@ -4,7 +4,6 @@
 //! port, or a replica at a client's, is told so by the first four bytes.
 
 use alloc::vec::Vec;
-use core::fmt;
 
 use zerocopy::little_endian::{U16, U32};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -303,16 +302,25 @@ fn write_frame(
 }
 
 /// Why a byte stream is not one of frames between replicas.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerFrameError {
     /// It does not begin as a frame does.
+    #[error(
+        "this is not the protocol between Assize replicas: a frame begins with 'ASZP'; clients connect to the \
+         port of listen.client"
+    )]
     BadMagic,
     /// A protocol version that is not spoken here.
+    #[error(
+        "the program at the other end speaks version {found}, this one {}: run the newer program on both machines",
+        Speaks::THIS
+    )]
     BadVersion {
         /// The version found.
         found: u16,
     },
     /// A payload that is too long for what it carries, or no multiple of 16.
+    #[error("a {kind:?} of {bytes} bytes; accepted here are multiples of 16 up to {most}")]
     BadLength {
         /// What it carries.
         kind: PeerKind,
@@ -322,11 +330,13 @@ pub enum PeerFrameError {
         most: usize,
     },
     /// No such frame.
+    #[error("frame kind {found} is unknown here")]
     UnknownKind {
         /// The kind found.
         found: u16,
     },
     /// The bytes are not those that were sent.
+    #[error("the frame's checksum is {found:08x}, its header says {named:08x}")]
     BadChecksum {
         /// The checksum that the header names.
         named: u32,
@@ -334,37 +344,9 @@ pub enum PeerFrameError {
         found: u32,
     },
     /// Reserved bytes of the header are in use.
+    #[error("reserved bytes of a frame's header are not zero")]
     Reserved,
 }
-
-impl fmt::Display for PeerFrameError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            PeerFrameError::BadMagic => f.write_str(
-                "this is not the protocol between Assize replicas: a frame begins with 'ASZP'; clients connect to the port \
-                 of listen.client",
-            ),
-            PeerFrameError::BadVersion { found } => write!(
-                f,
-                "the program at the other end speaks version {found}, this one {}: run the newer program on both \
-                 machines",
-                Speaks::THIS
-            ),
-            PeerFrameError::BadLength { kind, bytes, most } => {
-                write!(f, "a {kind:?} of {bytes} bytes; accepted here are multiples of 16 up to {most}")
-            }
-            PeerFrameError::UnknownKind { found } => {
-                write!(f, "frame kind {found} is unknown here")
-            }
-            PeerFrameError::BadChecksum { named, found } => {
-                write!(f, "the frame's checksum is {found:08x}, its header says {named:08x}")
-            }
-            PeerFrameError::Reserved => f.write_str("reserved bytes of a frame's header are not zero"),
-        }
-    }
-}
-
-impl core::error::Error for PeerFrameError {}
 
 /// A header that was read.
 #[derive(Clone, Copy, Debug)]
