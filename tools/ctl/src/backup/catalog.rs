@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{BackupError, private};
 use crate::exit::Ended;
+use crate::print::utc;
 
 /// A backup's contents in numbers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,25 +85,7 @@ impl Catalog {
 
     /// When it was taken, by the clock of whoever took it: UTC, to the second.
     pub(crate) fn taken_at(&self) -> String {
-        let seconds = self.taken_at_ns / 1_000_000_000;
-        let (days, of_day) = (seconds / 86_400, seconds % 86_400);
-        let (mut year, mut day) = (1970, days);
-        let length = |year: u64| if is_leap(year) { 366 } else { 365 };
-        while day >= length(year) {
-            day -= length(year);
-            year += 1;
-        }
-        let february = if is_leap(year) { 29 } else { 28 };
-        let mut month = 1;
-        for days in [31, february, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31] {
-            if day < days {
-                break;
-            }
-            day -= days;
-            month += 1;
-        }
-        let (hour, minute, second) = (of_day / 3_600, of_day / 60 % 60, of_day % 60);
-        format!("{year}-{month:02}-{:02} {hour:02}:{minute:02}:{second:02}Z", day + 1)
+        utc(self.taken_at_ns / 1_000_000).replace('T', " ")
     }
 
     /// Writes it durably.
@@ -116,10 +99,6 @@ impl Catalog {
         };
         write().map_err(|error| Ended::Io(format!("writing {}", path.display()), error))
     }
-}
-
-fn is_leap(year: u64) -> bool {
-    year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
 }
 
 #[cfg(test)]
