@@ -22,11 +22,11 @@ pub fn listed(files: &str) -> impl Iterator<Item = &str> {
     files.splitn(if Path::new(files).exists() { 1 } else { usize::MAX }, ',').map(str::trim)
 }
 
-/// A file's text, from UTF-8 or UTF-16, with `\n` as its line end. What matters in these files is ASCII, so a comment
-/// in an old code page does no harm.
+/// A file's text, with `\n` as its line end. It is UTF-8, unless a byte order mark says UTF-16. What matters in these
+/// files is ASCII, so a comment in an old code page does no harm.
 ///
 /// # Errors
-/// It cannot be read, or is longer than 4 MiB.
+/// It cannot be read, is longer than 4 MiB, or begins with a NUL byte as UTF-16 without a mark does.
 pub fn read_text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     if File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
@@ -36,8 +36,13 @@ pub fn read_text(path: &Path) -> io::Result<String> {
         String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
     };
     let text = match bytes[..] {
-        [0xff, 0xfe, ..] | [_, 0, ..] => wide(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, ..] => wide(u16::from_be_bytes),
+        [0xff, 0xfe, ..] => wide(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => wide(u16::from_be_bytes),
+        [0, ..] | [_, 0, ..] => {
+            return Err(io::Error::other(
+                "it is no text, or UTF-16 without a byte order mark: save it as UTF-8",
+            ));
+        }
         _ => String::from_utf8_lossy(&bytes).into_owned(),
     };
     Ok(text.replace('\u{feff}', "").replace("\r\n", "\n").replace('\r', "\n"))

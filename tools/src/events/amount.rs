@@ -116,7 +116,6 @@ impl Amount {
             return Ok(text.into());
         }
         let Some(mut amount) = self.read(column, cell)? else {
-            column.check_encoding(cell.text)?;
             return no_number(cell.text, column.scale.unwrap_or(Factor::ONE), *negates);
         };
         if let Some(side) = &self.side {

@@ -19,17 +19,10 @@ pub(super) struct Column {
     /// What `--empty` puts into its empty cells.
     pub(super) filling: Option<String>,
     decimal: Option<Decimal>,
-    /// The file is in a code page that nobody named.
-    is_ascii_only: bool,
 }
 
 impl Column {
-    pub(super) fn of(
-        name: &str,
-        header: &Header,
-        flags: &TableFlags,
-        is_ascii_only: bool,
-    ) -> Result<Column, String> {
+    pub(super) fn of(name: &str, header: &Header, flags: &TableFlags) -> Result<Column, String> {
         let place =
             if flags.all_by.is_some() && name == ROW_NUMBER { Row::NUMBER } else { header.place(name)? };
         let is_it = |other: &str| header.place(other) == Ok(place);
@@ -41,7 +34,6 @@ impl Column {
             is_text: flags.text.iter().any(|other| is_it(other)),
             filling: flags.empty.iter().find(|(other, _)| is_it(other)).map(|(_, text)| text.clone()),
             decimal: flags.decimal,
-            is_ascii_only,
         })
     }
 
@@ -92,7 +84,6 @@ impl Column {
             }
             return Ok(());
         }
-        self.check_encoding(cell.text)?;
         if !self.is_text && has_exponent(cell.text) {
             return Err(format!(
                 "{}. If it is meant so, give --text {}",
@@ -117,7 +108,6 @@ impl Column {
         if self.is_text || self.scale.is_some() || has_exponent(cell.text) {
             return self.push_key(cell, out);
         }
-        self.check_encoding(cell.text)?;
         let text = self.unwrapped(cell).text;
         let why = match cell.of_type {
             CellType::Date => {
@@ -138,20 +128,15 @@ impl Column {
         let inner = cell.text.strip_prefix("=\"").and_then(|inner| inner.strip_suffix('"'));
         Cell { text: inner.filter(|_| !self.is_text).unwrap_or(cell.text), ..cell }
     }
-
-    pub(super) fn check_encoding(&self, text: &str) -> Result<(), String> {
-        check_encoding(text, self.is_ascii_only)
-    }
 }
 
-pub(super) fn check_encoding(text: &str, is_ascii_only: bool) -> Result<(), String> {
-    match is_ascii_only && !text.is_ascii() {
-        true => Err(format!(
-            "{} has a letter in an old code page, and may be misread: {CODE_PAGE_ADVICE}",
-            shown(text)
-        )),
-        false => Ok(()),
-    }
+pub(super) fn undecoded(column: &str, cell: &str) -> String {
+    format!(
+        "{} in the column {} has a character that cannot be decoded, perhaps of an old code page. Mend the cell, \
+         {CODE_PAGE_ADVICE}",
+        shown(cell),
+        shown(column)
+    )
 }
 
 pub(super) fn uncomputed(column: &str) -> String {

@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use super::Mistake;
 use super::csv_out::{ADDED, ENTITY};
 use super::layout::{letters_of, place_of_letters};
 use super::rows::{Row, Rows, named_separator};
 use super::table_flags::Setting;
-use super::text::Text;
+use super::text::{Text, is_undecoded};
 use super::titles::{Titles, goes_on, has_values, is_figure};
+use super::{CODE_PAGE_ADVICE, Mistake};
 use crate::shown::shown;
 
 /// The header, with the first rows of the table around it.
@@ -105,11 +105,12 @@ impl Header {
             [place] => Ok(place),
             [] => lettered(wanted).map(|at| at + self.added()).filter(|at| *at < self.row.len()).ok_or_else(
                 || {
-                    format!(
+                    let missing = format!(
                         "there is no column {}; the header has {}",
                         shown(wanted),
                         listed(self.row.cells())
-                    )
+                    );
+                    with_advice(missing, &self.row)
                 },
             ),
             _ => {
@@ -257,9 +258,14 @@ fn no_header(text: &Text, separators: &[char], settings: &[Setting]) -> Mistake 
         row.line,
         listed(row.cells())
     );
-    match text.guessed_from.filter(|_| !lacks.is_ascii()) {
-        Some(_) => (0, format!("{missing}. The file is not UTF-8: {}", super::CODE_PAGE_ADVICE)),
-        None => (0, missing),
+    (0, with_advice(missing, row))
+}
+
+/// A column may be missing because its title cannot be decoded.
+fn with_advice(missing: String, header: &Row) -> String {
+    match header.cells().any(is_undecoded) {
+        true => format!("{missing}. Some characters cannot be decoded: {CODE_PAGE_ADVICE}"),
+        false => missing,
     }
 }
 

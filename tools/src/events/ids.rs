@@ -41,7 +41,7 @@ fn as_uuid(hasher: &blake3::Hasher) -> u128 {
 pub(super) struct RowId {
     /// Its fixed text, which keeps the exports of two accounts apart.
     label: String,
-    places: Vec<usize>,
+    pub(super) places: Vec<usize>,
     /// How many rows have had these cells.
     seen: HashMap<u128, u32, ahash::RandomState>,
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::EventFile;
 use super::amount::Amount;
-use super::column::{Column, check_encoding};
+use super::column::Column;
 use super::header::Header;
 use super::ids::{RowId, push_uuid, uuid_of};
 use super::kinds::{Kind, Target};
@@ -51,7 +51,7 @@ impl<'a> Member<'a> {
         let name = setting.member.clone();
         let schema = if OF_THE_ROW.contains(&name.as_str()) { &Value::Null } else { &file.schema };
         let target = Target::of(schema, &name);
-        let column = |name: &str| Column::of(name, header, &file.table, file.text.guessed_from.is_some());
+        let column = |name: &str| Column::of(name, header, &file.table);
         // Any text is a key, also one that looks like a number.
         let amount = if name == KEY { None } else { Amount::of(&setting.parts, &target.kind, column)? };
         let form = match amount {
@@ -164,7 +164,8 @@ impl<'a> Member<'a> {
                 Ok(())
             }
             _ if is_whole && self.is_listed => {
-                column.check_encoding(cell.text).map(|()| out.push_str(cell.text))
+                out.push_str(cell.text);
+                Ok(())
             }
             _ if column.is_text || column.scale.is_some() => column.push_name(cell, out),
             Kind::Name { has_default: true, .. } if is_whole && begins_with_number(cell.text) => Err(doubt(
@@ -218,11 +219,7 @@ impl<'a> Member<'a> {
 
     /// Refuses cells that a later export would not have again, or that many rows share by accident.
     fn check_row_id(&self, columns: &[Column], row: &Row) -> Result<(), String> {
-        let Some(first) = columns.first() else {
-            return row
-                .cells()
-                .try_for_each(|cell| check_encoding(cell, self.file.text.guessed_from.is_some()));
-        };
+        let Some(first) = columns.first() else { return Ok(()) };
         let mut cells = String::new();
         for column in columns {
             let cell = column.cell(row)?;

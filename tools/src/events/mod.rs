@@ -223,14 +223,15 @@ impl EventFile {
     /// # Errors
     /// As [`EventFile::reader`].
     pub fn rows(&self) -> Result<Reader<'_>, FileError> {
-        let format = match (&self.table.each_row, self.text.guessed_from) {
+        let format = match (&self.table.each_row, self.text.undecoded_from) {
             (Some(row_event), _) => Table::new(self, row_event).map(Box::new).map(Format::Table),
             (None, _) if self.text.sheet.is_some() || self.looks_like_a_table() => {
                 Err((0, A_TABLE.to_owned()))
             }
-            (None, Some(line)) => {
-                Err((line, format!("it has characters in an old code page: {CODE_PAGE_ADVICE}")))
-            }
+            (None, Some(line)) => Err((
+                line,
+                format!("it has characters in an old code page, or is damaged: {CODE_PAGE_ADVICE}"),
+            )),
             (None, None) => Ok(Format::Json(Documents::new(&self.text), Box::new(None))),
         };
         let format = format.map_err(|(line, why)| FileError::new(&self.name, line, why))?;

@@ -1,6 +1,7 @@
 //! What the options make of a table's columns. An option that would have no effect is refused.
 
 use super::EventFile;
+use super::column::undecoded;
 use super::csv_out::ADDED;
 use super::header::Header;
 use super::ids::RowId;
@@ -8,6 +9,7 @@ use super::kinds::Kind;
 use super::member::{Member, OF_THE_ROW};
 use super::rows::Row;
 use super::table_flags::{Setting, Swap, TableFlags};
+use super::text::is_undecoded;
 use crate::shown::shown;
 
 pub(super) struct Plan<'a> {
@@ -34,6 +36,9 @@ impl<'a> Plan<'a> {
     ) -> Result<Plan<'a>, String> {
         let flags = &file.table;
         let mut settings = settings(header, flags);
+        if let Some(name) = settings.iter().map(|setting| &setting.member).find(|name| is_undecoded(name)) {
+            return Err(undecoded(name, name));
+        }
         settings.sort_by(|one, other| one.member.cmp(&other.member));
         let members = settings.iter().map(|setting| Member::of(setting, header, file, row_ids));
         let members = members.collect::<Result<Vec<Member<'a>>, String>>()?;
@@ -58,6 +63,11 @@ impl<'a> Plan<'a> {
 
     pub(super) fn members(&self) -> impl Iterator<Item = &Member<'a>> {
         self.of_event.iter().chain(&self.of_row)
+    }
+
+    /// The columns in which a character that cannot be decoded may hide a text of `--skip`.
+    pub(super) fn skipped_beyond_ascii(&self) -> impl Iterator<Item = usize> {
+        self.skipped.iter().filter(|(_, text)| !text.is_ascii()).map(|(place, _)| *place)
     }
 
     pub(super) fn skips(&self, row: &Row) -> bool {

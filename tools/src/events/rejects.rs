@@ -94,11 +94,7 @@ impl Rejects {
             let own: Vec<String> = (0..row.len()).filter(|at| !old.contains(&Some(*at))).map(cell).collect();
             let cells = ours.into_iter().take(added).chain(own.iter().map(String::as_str));
             let text = csv_row(cells, separator) + "\r\n";
-            match file.text.guessed_from {
-                // A guess must not come back as certain, so these bytes stay as they were.
-                Some(_) => out.write_all(&encoding_rs::WINDOWS_1252.encode(&text).0),
-                None => write!(out, "{}{text}", if is_first { "\u{feff}" } else { "" }),
-            }
+            write!(out, "{}{text}", if is_first { "\u{feff}" } else { "" })
         };
         for (depth, level) in table.head.iter().enumerate() {
             write(ADDED, level, depth == 0)?;

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use serde_json::{Map, Value, json};
 
 use super::amount::take_minus;
-use super::column::uncomputed;
+use super::column::{uncomputed, undecoded};
 use super::csv_out::{PROBLEM, RETRY, ROW_IDS};
 use super::encoder::{EncodedEvent, Encoder};
 use super::gather::Groups;
@@ -20,6 +20,7 @@ use super::rows::{CellType, Row, Rows};
 use super::shape::Shape;
 use super::table_flags::RowEvent;
 use super::tally::Tally;
+use super::text::is_undecoded;
 use super::{EventFile, Mistake, Repeated, retry_key};
 use crate::shown::shown;
 
@@ -38,6 +39,8 @@ pub(super) struct Table<'a> {
     row: Row,
     plan: Plan<'a>,
     row_ids: Vec<RowId>,
+    /// Every column that has a say in an event. Only these must be decoded whole.
+    decoded: Vec<usize>,
     /// Each row is written over the last, so that none builds a tree of JSON.
     event: GivenEvent,
     /// Scratch for the values of the event's members.
@@ -73,6 +76,10 @@ impl<'a> Table<'a> {
                 plan.members().flat_map(Member::places).chain(groups.as_ref().map(|groups| groups.place));
             Shape::of(&header, used.filter(|place| *place != Row::NUMBER).collect())?
         };
+        let mut decoded = shape.used.clone();
+        decoded.extend(row_ids.iter().flat_map(|id| &id.places));
+        decoded.extend(plan.order);
+        decoded.extend(plan.skipped_beyond_ascii());
         let empty: Map<String, Value> =
             plan.of_event.iter().map(|member| (member.name.clone(), Value::Null)).collect();
         let event = [("domain", json!(row_event.domain)), ("event", json!({&row_event.event: empty}))];
@@ -94,6 +101,7 @@ impl<'a> Table<'a> {
             shape,
             row,
             row_ids,
+            decoded,
             event,
             values: vec![Value::Null; plan.of_event.len()],
             places: plan.of_event.iter().flat_map(Member::places).collect(),
@@ -165,12 +173,20 @@ impl<'a> Table<'a> {
             }
             if self.has_row_ids() {
                 let kept = self.kept_ids.and_then(|at| ids::from_cell(self.row.cell(at)));
-                let derived: Vec<u128> = self.row_ids.iter_mut().map(|id| id.next(&self.row)).collect();
-                self.row.ids = kept.filter(|kept| kept.len() == derived.len()).unwrap_or(derived);
+                let derived = self.derive_ids();
+                self.row.ids = kept.filter(|kept| kept.len() == self.row_ids.len()).unwrap_or(derived);
             }
             return Ok(Some(&self.row));
         }
         Ok(None)
+    }
+
+    /// A row has none if one of their cells cannot be decoded. A file of rejects would keep the wrong ids, and a later
+    /// export would pay again under the right ones.
+    fn derive_ids(&mut self) -> Vec<u128> {
+        let ids = self.row_ids.iter_mut().map(|id| id.next(&self.row)).collect();
+        let mut places = self.row_ids.iter().flat_map(|id| &id.places);
+        if places.any(|place| is_undecoded(self.row.cell(*place))) { Vec::new() } else { ids }
     }
 
     fn fit_row(&mut self) {
@@ -296,6 +312,9 @@ impl<'a> Table<'a> {
 
     fn fill_rest(&mut self) -> Result<(), String> {
         self.check_shape()?;
+        if let Some(place) = self.decoded.iter().find(|place| is_undecoded(self.row.raw(**place))) {
+            return Err(undecoded(self.shape.header.cell(*place), self.row.cell(*place)));
+        }
         if let Some(place) = self.plan.order {
             if self.row.typed(place).of_type == CellType::Uncomputed {
                 return Err(uncomputed(self.shape.header.cell(place)));
@@ -397,7 +416,8 @@ mod tests {
             (&b"SKU,Qty\n32,3.00\n32,-1\n"[..], &[][..], "32=-3 32=1"),
             (b"SKU,Qty\n4200,5\n04200,7\n=\"007\",1", &[], "4200=-5 04200=-7 007=-1"),
             (b"SKU,Qty\n41,2.7500\n", &["--scale", "qty=1000"], "41=-2750"),
-            (b"SKU;Name;Qty\r\n51;K\xe4se;1\xa0005\r\n", &[], "51=-1005"),
+            (b"SKU;Name;Qty\r\n51;K\xe4se;1005\r\n", &[], "51=-1005"),
+            (b"SKU;Qty\r\n51;1\xa0005\r\n", &["--encoding", "windows-1252"], "51=-1005"),
             (b"SKU;Qty\nK\x8ase;5\n", &["--encoding", "macintosh"], "Käse=-5"),
             (b"SKU,Qty,Note\n11,1,x,\n12,7,,\n", &[], "11=-1 12=-7"),
             (b"SKU,Qty\n11,1\n12,7,\n13,2\n", &[], "11=-1 12=-7 13=-2"),
@@ -443,7 +463,7 @@ mod tests {
             (b"SKU,Qty\n71\xc2\xa0053,5\n", &[], "2: item: \"71\u{a0}053\" looks like a number with marks"),
             (b"SKU,Qty\n4.00638E+12,5\n", &[], "2: item: \"4.00638E+12\" has lost its last digits"),
             (b"SKU,Qty\nA\xe2\x80\x8b,5\n", &[], "2: item: \"A\u{200b}\" has an invisible"),
-            (b"SKU;Qty\nK\xe4se;5\n", &[], "2: item: \"Käse\" has a letter in an old code page"),
+            (b"SKU;Qty\nK\xe4se;5\n", &[], "2: \"K\u{fffd}se\" in the column \"SKU\" has a character that"),
             (b"SKU,Qty\n1,\n", &[], "2: delta: the column \"Qty\" is empty"),
             (b"SKU,Qty,W\n1,1,a:b\n", &["--set", "to=sku:{W}:{SKU}"], "2: to: \"a:b\" has a colon"),
             (b"SKU,Qty\n1,1\n", &["--set", "delta=1"], "1: the member \"delta\" is set twice"),

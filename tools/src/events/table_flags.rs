@@ -74,7 +74,7 @@ pub struct TableFlags {
     #[arg(long, requires = "each_row")]
     pub distinct: bool,
 
-    /// The code page of a text or an old workbook that is neither UTF-8 nor UTF-16, such as windows-1252
+    /// The encoding of an old workbook, or of a text without a byte order mark that is not UTF-8, such as windows-1252
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
 

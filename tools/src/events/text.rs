@@ -1,11 +1,12 @@
 //! The text of a file, however it was saved, and a window that moves over it. Memory does not grow with the file.
 
 use std::cell::Cell;
+use std::char::REPLACEMENT_CHARACTER;
 use std::io::{self, Read};
 use std::ops::Range;
 
 use assize_wire::Hash;
-use encoding_rs::{DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{CoderResult, Encoding, UTF_8};
 use flate2::read::MultiGzDecoder;
 
 use super::spool::Spool;
@@ -16,13 +17,10 @@ use super::{Mistake, TableFlags};
 #[derive(Debug)]
 pub(super) struct Text {
     spool: Spool,
-    /// Where in it the text begins.
-    begin: u64,
     /// Of the file's bytes, unpacked.
     pub(super) hash: Hash,
-    /// The first line that is no UTF-8, if the text was read as Windows-1252 for want of better knowledge. Only its
-    /// ASCII is certain then.
-    pub(super) guessed_from: Option<u64>,
+    /// The first line with bytes that cannot be decoded. The text has U+FFFD for them.
+    pub(super) undecoded_from: Option<u64>,
     /// A lone carriage return ends a line, as on old systems.
     lines_end_with_return: bool,
     /// Of a workbook's sheet, whose cells cannot have slipped.
@@ -46,46 +44,66 @@ impl Sheet {
 }
 
 impl Text {
-    /// Reads all of `input`, which may be packed with gzip. UTF-16 is known by its mark, or by the zeros of its first
-    /// characters. A mark outranks `--encoding`.
+    /// Reads all of `input`, which may be packed with gzip.
     pub(super) fn read(input: impl Read, flags: &TableFlags) -> Result<Text, Mistake> {
-        let (bytes, hash) = copy(input).map_err(|why| (0, why))?;
-        let mut head = Vec::new();
-        bytes.read(0, 8, &mut head).map_err(|why| (0, why))?;
-        if is_workbook(&head) {
-            return workbook::read(&bytes, flags).map(|text| Text { hash, ..text }).map_err(|why| (0, why));
+        let packed = Cell::new(0);
+        let mut chunks = Chunks::of(input, &packed).map_err(|why| (0, why))?;
+        if is_workbook(&chunks.current) {
+            let bytes = chunks.spool().map_err(|why| (0, why))?;
+            let text = workbook::read(&bytes, flags).map_err(|why| (0, why))?;
+            return Ok(Text { hash: chunks.hash(), ..text });
         }
         if flags.sheet.is_some() {
             return Err((0, "--sheet is for a workbook, and this is none".to_owned()));
         }
-        if let Some((_, what)) = NO_TEXT.iter().find(|(magic, _)| head.starts_with(magic)) {
+        if let Some((_, what)) = NO_TEXT.iter().find(|(magic, _)| chunks.current.starts_with(magic)) {
             return Err((0, (*what).to_owned()));
         }
-        let known = match head[..] {
-            [0xef, 0xbb, 0xbf, ..] => None,
-            [0xff, 0xfe, ..] | [1..=0xff, 0, 1..=0xff, 0, ..] => Some(UTF_16LE),
-            [0xfe, 0xff, ..] | [0, 1..=0xff, 0, 1..=0xff, ..] => Some(UTF_16BE),
-            _ => flags.encoding,
-        };
-        // The decoder would follow the mark of UTF-8 even where the file breaks that promise.
-        let begin = if head.starts_with(b"\xef\xbb\xbf") { 3 } else { 0 };
-        let (decoded, guessed_from) = match (decode(&bytes, begin, known.unwrap_or(UTF_8))?, known) {
-            (Err(line), None) => (decode(&bytes, begin, WINDOWS_1252)?, Some(line)),
-            (decoded, _) => (decoded, None),
-        };
-        let name = known.unwrap_or(UTF_8).name();
-        let Decoded { copy, lines_end_with_return } = decoded
-            .map_err(|line| (line, format!("it is not whole {name}: the file is damaged or cut off")))?;
-        let (spool, begin) = copy.map_or((bytes, begin), |copy| (copy, 0));
-        Ok(Text { spool, begin, hash, guessed_from, lines_end_with_return, sheet: None })
+        Text::decode(chunks, flags.encoding.unwrap_or(UTF_8))
+    }
+
+    /// The decoder follows a byte order mark, and `encoding` only where there is none.
+    fn decode(mut chunks: Chunks<'_>, encoding: &'static Encoding) -> Result<Text, Mistake> {
+        let mut decoder = encoding.new_decoder();
+        let mut spool = Spool::new();
+        let mut text = String::with_capacity(4 * CHUNK_BYTES);
+        let mut feeds = 0;
+        let mut has_return = false;
+        let mut undecoded_from = None;
+        loop {
+            let is_last = chunks.current.is_empty();
+            text.clear();
+            let (result, _, has_replaced) = decoder.decode_to_string(&chunks.current, &mut text, is_last);
+            assert_eq!(result, CoderResult::InputEmpty, "a byte makes at most three of UTF-8");
+            let line_of = |sign: char| text.find(sign).map(|at| feeds + feeds_in(&text[..at]) + 1);
+            if let Some(line) = line_of('\0') {
+                return Err((line, NUL_BYTES.to_owned()));
+            }
+            if has_replaced && undecoded_from.is_none() {
+                undecoded_from = line_of(REPLACEMENT_CHARACTER);
+            }
+            feeds += feeds_in(&text);
+            has_return |= feeds == 0 && text.contains('\r');
+            spool.append(text.as_bytes()).map_err(|why| (0, why))?;
+            if is_last {
+                let lines_end_with_return = has_return && feeds == 0;
+                return Ok(Text {
+                    spool,
+                    hash: chunks.hash(),
+                    undecoded_from,
+                    lines_end_with_return,
+                    sheet: None,
+                });
+            }
+            chunks.advance().map_err(|why| (0, why))?;
+        }
     }
 
     pub(super) fn of_sheet(spool: Spool, sheet: Sheet) -> Text {
         Text {
             spool,
-            begin: 0,
             hash: Hash::ZERO,
-            guessed_from: None,
+            undecoded_from: None,
             lines_end_with_return: false,
             sheet: Some(sheet),
         }
@@ -93,7 +111,7 @@ impl Text {
 
     /// A window at its start.
     pub(super) fn window(&self) -> Window<'_> {
-        Window { text: self, read: self.begin, bytes: Vec::new(), seen: String::new(), at: 0, has_end: false }
+        Window { text: self, read: 0, bytes: Vec::new(), seen: String::new(), at: 0, has_end: false }
     }
 }
 
@@ -161,37 +179,72 @@ impl Window<'_> {
     }
 }
 
-/// Unpacks and hashes.
-fn copy(mut input: impl Read) -> Result<(Spool, Hash), String> {
-    let unreadable = |error: io::Error| format!("it cannot be read: {error}");
-    let mut chunk = Vec::new();
-    input.by_ref().take(GZIP.len() as u64).read_to_end(&mut chunk).map_err(unreadable)?;
-    let is_packed = chunk == GZIP;
-    let (packed, mut is_book) = (Cell::new(0), false);
-    let input = Counted(io::Cursor::new(chunk.clone()).chain(input), &packed);
-    let mut input: Box<dyn Read> =
-        if is_packed { Box::new(MultiGzDecoder::new(input)) } else { Box::new(input) };
-    let (mut spool, mut hasher) = (Spool::new(), blake3::Hasher::new());
-    loop {
-        chunk.clear();
-        match input.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut chunk) {
-            Ok(0) => return Ok((spool, Hash(*hasher.finalize().as_bytes()))),
-            Ok(_) => spool.append(&chunk)?,
-            Err(error) if is_packed => return Err(format!("its gzip is damaged or cut off: {error}")),
+/// Whether a cell has lost a character: here, or before the file was saved, as a file of rejects may have.
+pub(super) fn is_undecoded(cell: &str) -> bool {
+    !cell.is_ascii() && cell.contains(REPLACEMENT_CHARACTER)
+}
+
+fn feeds_in(text: &str) -> u64 {
+    memchr::memchr_iter(b'\n', text.as_bytes()).count() as u64
+}
+
+/// A file's bytes, unpacked and hashed.
+struct Chunks<'a> {
+    input: Box<dyn Read + 'a>,
+    is_packed: bool,
+    /// How many bytes were taken from the file.
+    packed: &'a Cell<u64>,
+    hasher: blake3::Hasher,
+    /// Empty at the end.
+    current: Vec<u8>,
+}
+
+impl<'a> Chunks<'a> {
+    /// At the first chunk.
+    fn of(mut input: impl Read + 'a, packed: &'a Cell<u64>) -> Result<Chunks<'a>, String> {
+        let mut head = Vec::new();
+        input.by_ref().take(GZIP.len() as u64).read_to_end(&mut head).map_err(unreadable)?;
+        let is_packed = head == GZIP;
+        let input = Counted(io::Cursor::new(head).chain(input), packed);
+        let input: Box<dyn Read + 'a> =
+            if is_packed { Box::new(MultiGzDecoder::new(input)) } else { Box::new(input) };
+        let mut chunks =
+            Chunks { input, is_packed, packed, hasher: blake3::Hasher::new(), current: Vec::new() };
+        chunks.advance().map(|()| chunks)
+    }
+
+    fn advance(&mut self) -> Result<(), String> {
+        self.current.clear();
+        match self.input.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut self.current) {
+            Ok(_) => self.hasher.update(&self.current),
+            Err(error) if self.is_packed => return Err(format!("its gzip is damaged or cut off: {error}")),
             Err(error) => return Err(unreadable(error)),
-        }
-        hasher.update(&chunk);
-        is_book |= hasher.count() == chunk.len() as u64 && is_workbook(&chunk);
-        // No text has so many zeros. What was copied is enough to say why.
-        if !is_book && memchr::memmem::find(&chunk, &[0; 4]).is_some() {
-            return Ok((spool, Hash::ZERO));
-        }
-        if hasher.count() > UNPACKED_FREE.max(RATIO_MAX * packed.get()) {
+        };
+        if self.hasher.count() > UNPACKED_FREE.max(RATIO_MAX * self.packed.get()) {
             return Err(format!(
                 "its gzip unpacks to more than {RATIO_MAX} times its size. If that is meant, unpack it into a pipe"
             ));
         }
+        Ok(())
     }
+
+    /// Copies the rest as it is.
+    fn spool(&mut self) -> Result<Spool, String> {
+        let mut spool = Spool::new();
+        while !self.current.is_empty() {
+            spool.append(&self.current)?;
+            self.advance()?;
+        }
+        Ok(spool)
+    }
+
+    fn hash(&self) -> Hash {
+        Hash(*self.hasher.finalize().as_bytes())
+    }
+}
+
+fn unreadable(error: io::Error) -> String {
+    format!("it cannot be read: {error}")
 }
 
 struct Counted<'a, R>(R, &'a Cell<u64>);
@@ -199,41 +252,6 @@ struct Counted<'a, R>(R, &'a Cell<u64>);
 impl<R: Read> Read for Counted<'_, R> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         self.0.read(bytes).inspect(|count| self.1.update(|sum| sum + *count as u64))
-    }
-}
-
-struct Decoded {
-    /// None if the bytes are UTF-8 already.
-    copy: Option<Spool>,
-    lines_end_with_return: bool,
-}
-
-/// The text of the bytes from `at` on, or the first line that is not of this encoding.
-fn decode(bytes: &Spool, mut at: u64, encoding: &'static Encoding) -> Result<Result<Decoded, u64>, Mistake> {
-    let (mut decoder, mut copy) = (encoding.new_decoder(), (encoding != UTF_8).then(Spool::new));
-    let (mut chunk, mut text) = (Vec::new(), String::with_capacity(4 * CHUNK_BYTES));
-    let (mut feeds, mut has_return) = (0, false);
-    loop {
-        bytes.read(at, CHUNK_BYTES, &mut chunk).map_err(|why| (0, why))?;
-        at += chunk.len() as u64;
-        text.clear();
-        let (result, _) = decoder.decode_to_string_without_replacement(&chunk, &mut text, chunk.is_empty());
-        let nul = memchr::memchr(0, text.as_bytes());
-        feeds += memchr::memchr_iter(b'\n', &text.as_bytes()[..nul.unwrap_or(text.len())]).count() as u64;
-        if nul.is_some() {
-            return Err((
-                feeds + 1,
-                "it has NUL bytes: the file is no text, or was not written to its end".to_owned(),
-            ));
-        }
-        if result != DecoderResult::InputEmpty {
-            return Ok(Err(feeds + 1));
-        }
-        if chunk.is_empty() {
-            return Ok(Ok(Decoded { copy, lines_end_with_return: has_return && feeds == 0 }));
-        }
-        has_return |= feeds == 0 && text.contains('\r');
-        copy.iter_mut().try_for_each(|copy| copy.append(text.as_bytes())).map_err(|why| (0, why))?;
     }
 }
 
@@ -246,6 +264,9 @@ const CHUNK_BYTES: usize = 128 << 10;
 const RATIO_MAX: u64 = 200;
 const UNPACKED_FREE: u64 = 128 << 20;
 const GZIP: [u8; 2] = [0x1f, 0x8b];
+
+const NUL_BYTES: &str = "it has NUL bytes. If it is UTF-16 without a byte order mark, give --encoding utf-16le or \
+    utf-16be. Otherwise it is no text, or was not written to its end";
 
 /// How files begin that people give by mistake.
 const NO_TEXT: [(&[u8], &str); 6] = [
@@ -290,12 +311,10 @@ mod tests {
         for bytes in [
             text.into(),
             [b"\xef\xbb\xbf", text.as_bytes()].concat(),
-            little(text),
-            big(text),
             little(&format!("\u{feff}{text}")),
             big(&format!("\u{feff}{text}")),
             text.replace('\n', "\r").into_bytes(),
-            packed(&little(text)),
+            packed(&little(&format!("\u{feff}{text}"))),
             [packed(&text.as_bytes()[..8]), packed(&text.as_bytes()[8..])].concat(),
         ] {
             assert_eq!(decode(&bytes).as_deref(), Ok(text), "{bytes:?}");
@@ -311,16 +330,19 @@ mod tests {
 
     #[test]
     fn the_line_that_is_no_text_is_named() {
-        assert_eq!(
-            Text::read(&b"{}\n{}\nK\xe4se"[..], &TableFlags { encoding: None, ..TableFlags::default() })
-                .unwrap()
-                .guessed_from,
-            Some(3)
-        );
+        for (bytes, line) in [
+            (&b"{}\n{}\nK\xe4se"[..], Some(3)),
+            (b"\xef\xbb\xbf{}\nK\xc3", Some(2)),
+            (b"\xff\xfe{\0\n\0}", Some(2)),
+            (b"\xff\xfe\x00\xd8{\0", Some(1)),
+            ("\"\u{fffd}\"".as_bytes(), None),
+        ] {
+            assert_eq!(Text::read(bytes, &TableFlags::default()).unwrap().undecoded_from, line, "{bytes:?}");
+        }
         let whole = packed(b"SKU,Qty\n1,2\n");
         for (bytes, line, words) in [
-            (&b"\xff\xfe{\0\n\0}"[..], 2, "not whole UTF-16"),
-            (b"\xff\xfe\x00\xd8{\0", 1, "not whole UTF-16"),
+            (&b"{\0}\0"[..], 1, "UTF-16 without a byte order mark, give --encoding"),
+            (b"\0{\0}", 1, "UTF-16 without a byte order mark, give --encoding"),
             (b"SKU,Qty\n1,2\0\0\0", 2, "NUL"),
             (&whole[..whole.len() - 5], 0, "gzip is damaged or cut off"),
             (b"PK\x03\x04....", 0, "workbook"),

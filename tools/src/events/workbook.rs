@@ -3,7 +3,7 @@
 use std::io::{self, BufReader, Cursor, Read};
 
 use calamine::{Data, Reader, SheetType, SheetVisible, Sheets, Xls, XlsError, XlsOptions};
-use encoding_rs::WINDOWS_1252;
+use encoding_rs::UTF_8;
 
 use super::cells::Decimal;
 use super::header::Header;
@@ -30,8 +30,11 @@ pub(super) fn read(file: &Spool, flags: &TableFlags) -> Result<Text, String> {
     }
     let records = Records::of(&bytes);
     let texts = records.as_ref().map_or(Texts::Unicode, Records::texts);
-    let is_guessed = texts == Texts::InUnknownCodePage && flags.encoding.is_none();
-    let encoding = flags.encoding.filter(|_| texts != Texts::Unicode).or(is_guessed.then_some(WINDOWS_1252));
+    let encoding = match texts {
+        Texts::Unicode => None,
+        Texts::InNamedCodePage => flags.encoding,
+        Texts::InUnknownCodePage => Some(flags.encoding.unwrap_or(UTF_8)),
+    };
     let mut book = open(&bytes, encoding.and_then(codepage::from_encoding))?;
     let sheets = book.sheets_metadata().to_vec();
     let wanted = sheets.iter().enumerate().filter(|(_, sheet)| match &flags.sheet {
@@ -45,8 +48,7 @@ pub(super) fn read(file: &Spool, flags: &TableFlags) -> Result<Text, String> {
         let about = |why: String| format!("sheet {}: {why}", shown(&sheet.name));
         let layout =
             layout_of(&book, &bytes, &sheet.name, records.as_ref().and_then(|all| all.layout(number)));
-        let mut text = text_of(&mut book, &sheet.name, layout, flags.decimal).map_err(about)?;
-        text.guessed_from = is_guessed.then_some(1);
+        let text = text_of(&mut book, &sheet.name, layout, flags.decimal).map_err(about)?;
         match Header::find(&text, &flags.wanted()).map(|header| header.naming) {
             Ok(naming) if best.as_ref().is_none_or(|(other, _)| naming > *other) => {
                 best = Some((naming, text));

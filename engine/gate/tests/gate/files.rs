@@ -36,7 +36,7 @@ fn files_work_however_they_were_saved() {
         |text| text.replace('\n', " \n\n  ").into(),
         |text| [b"# M\xfcller\n", text.replace("-----\n-----", "----------").trim().as_bytes()].concat(),
         |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
-        |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
     ];
     let clean = ["access.toml", "client.pem"].map(|file| (file, place.read(file)));
     for form in forms {
@@ -67,6 +67,7 @@ fn parts_of_an_identity_may_be_files_of_their_own_and_a_missing_one_is_named() {
         (format!("{other_key},{own},{authority}"), "the key belongs to another certificate"),
         (place.write("cut", &place.read("client.pem")[..500]), "damaged or cut off"),
         (place.write("der", [0x30, 0x82, 1, 0xff]), "not PEM"),
+        (place.write("wide", "-\0-\0"), "UTF-16 without a byte order mark"),
         (place.write("locked", "-----BEGIN ENCRYPTED PRIVATE KEY-----"), "passphrase"),
         ("/dev/zero".into(), "longer than 4 MiB"),
     ] {

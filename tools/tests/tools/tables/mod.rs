@@ -5,10 +5,12 @@
 //! | `members.rs` | that the domain's schema decides what a cell is |
 //! | `banks.rs` | amounts, dates, ids and the order of a bank's export |
 //! | `workbooks.rs` | types, code pages, headers, merged cells and hidden rows |
+//! | `encodings.rs` | that no event is made of a cell that cannot be decoded |
 //! | `books.rs` | nothing: it writes those workbooks |
 
 mod banks;
 mod books;
+mod encodings;
 mod members;
 mod workbooks;
 

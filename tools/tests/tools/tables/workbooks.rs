@@ -55,7 +55,7 @@ fn the_times_of_a_sheet_are_in_utc_or_in_the_zone_that_is_named() {
 }
 
 /// The file of rejects that has one line of a table.
-fn rejects(table: &[u8], options: &str, line: u64) -> Vec<u8> {
+pub(super) fn rejects(table: &[u8], options: &str, line: u64) -> Vec<u8> {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("bad.csv");
     let mut bad = BadLines::default();
