@@ -1,8 +1,8 @@
 //! Which file of a crate takes which names from which other one.
 //!
-//! A name counts for the file that defines it, however many modules hand it on. Names count in `use` trees, in types,
-//! in expressions and in the arguments of macros. `mod` and `pub use` take nothing, and tests do not count.
-//! Calls of methods are not seen, because that would need their types.
+//! A name counts for the file that defines it, and for each module that hands it on: who takes `part::Deep` depends on
+//! `part/mod.rs`, too. Names count in `use` trees, in types, in expressions and in the arguments of macros. `mod` and
+//! `pub use` take nothing, and tests do not count. Calls of methods are not seen, because that would need their types.
 //!
 //! A file is a part of the modules around it. So what those define counts as its own, and not as an import.
 
@@ -35,10 +35,11 @@ pub(crate) fn of(sources: &[Source]) -> Imports {
     for (index, module) in modules.all.iter().enumerate() {
         let taken = imports.entry(module.file.clone()).or_default();
         for path in &module.paths {
-            if let Some(Meaning::Item { module: home, name }) = modules.resolve(index, path, &[])
-                && modules.outwards(index).all(|outer| modules.all[outer].file != modules.all[home].file)
-            {
-                taken.entry(modules.all[home].file.clone()).or_default().insert(name);
+            let Some(Meaning::Item { homes, name }) = modules.resolve(index, path, &[]) else { continue };
+            for file in homes.iter().map(|home| &modules.all[*home].file) {
+                if modules.outwards(index).all(|outer| modules.all[outer].file != *file) {
+                    taken.entry(file.clone()).or_default().insert(name.clone());
+                }
             }
         }
     }
@@ -69,7 +70,20 @@ struct Module {
 
 enum Meaning {
     Module(usize),
-    Item { module: usize, name: String },
+    /// `homes` has the module that defines it, and those that handed it on.
+    Item {
+        homes: Vec<usize>,
+        name: String,
+    },
+}
+
+impl Meaning {
+    fn handed_on_by(mut self, module: usize) -> Meaning {
+        if let Meaning::Item { homes, .. } = &mut self {
+            homes.push(module);
+        }
+        self
+    }
 }
 
 impl Modules<'_> {
@@ -138,17 +152,17 @@ impl Modules<'_> {
             return child;
         }
         if module.defined.contains(name) {
-            return Some(Meaning::Item { module: index, name: name.to_owned() });
+            return Some(Meaning::Item { homes: vec![index], name: name.to_owned() });
         }
         let asked = [asked, &[(index, name)]].concat();
         if let Some(path) = module.used.get(name) {
-            return self.resolve(index, path, &asked);
+            return self.resolve(index, path, &asked).map(|meaning| meaning.handed_on_by(index));
         }
         let by_glob = module.globs.iter().find_map(|glob| match self.resolve(index, glob, &asked)? {
             Meaning::Module(other) => self.look_up(other, name, is_last, &asked),
             Meaning::Item { .. } => None,
         });
-        by_glob.or(child)
+        by_glob.map(|meaning| meaning.handed_on_by(index)).or(child)
     }
 }
 
@@ -283,7 +297,7 @@ fn folder_of(path: &str) -> &str {
 }
 
 #[test]
-fn a_name_counts_for_the_file_that_defines_it() {
+fn a_name_counts_for_the_files_that_define_it_and_hand_it_on() {
     let files = [
         ("a/lib.rs", "mod part; mod run; mod user; pub use part::Deep as Far; pub use run::run;"),
         ("a/part/mod.rs", "mod deep; mod wide; pub use deep::Deep; pub use wide::*; pub struct Own(Deep);"),
@@ -300,8 +314,10 @@ fn a_name_counts_for_the_file_that_defines_it() {
     let expected = [
         r#"a/part/deep.rs a/run.rs {"MAX"}"#,
         r#"a/part/mod.rs a/part/deep.rs {"Deep"}"#,
+        r#"a/run.rs a/part/mod.rs {"wide"}"#,
         r#"a/run.rs a/part/wide.rs {"wide"}"#,
         r#"a/user.rs a/part/deep.rs {"Deep"}"#,
+        r#"a/user.rs a/part/mod.rs {"Deep"}"#,
         r#"a/user.rs a/run.rs {"run"}"#,
     ];
     assert_eq!(found, expected);

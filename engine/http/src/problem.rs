@@ -10,9 +10,9 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 
+use crate::after::After;
 use crate::local::LocalError;
 use crate::order_problems::{LeadershipProblem, MembersProblem, UpgradeProblem};
-use crate::outcomes::After;
 
 /// A problem document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

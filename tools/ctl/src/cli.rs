@@ -11,7 +11,6 @@ use clap_complete::Shell;
 
 use crate::backup::slot;
 use crate::exit;
-pub use crate::generate::{GenerateCommand, Language};
 pub use crate::remote::members::MembersCommand;
 
 /// Queries and operates a running cluster, and inspects a stopped replica.
@@ -169,6 +168,35 @@ pub struct SubmitCommand {
     /// Return once the events are accepted, without their outcomes
     #[arg(long)]
     pub accepted: bool,
+}
+
+/// `assizectl generate`.
+#[derive(Clone, Debug, Args)]
+pub struct GenerateCommand {
+    /// Which cluster.
+    #[command(flatten)]
+    pub at: Where,
+
+    /// The client's language
+    #[arg(value_enum)]
+    pub language: Language,
+
+    /// The domain's name, such as inventory
+    pub domain: String,
+
+    /// The file's package, in Java and Go [default: the domain's name]
+    #[arg(long, value_name = "NAME")]
+    pub package: Option<String>,
+}
+
+/// A language that has a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[allow(missing_docs, reason = "the help would repeat each name")]
+pub enum Language {
+    Python,
+    Typescript,
+    Java,
+    Go,
 }
 
 /// `assizectl get`.

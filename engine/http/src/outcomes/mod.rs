@@ -3,7 +3,6 @@
 //! | file | is |
 //! |---|---|
 //! | `mod.rs` | what a request may say, and what it is answered |
-//! | `after.rs` | positions as text |
 //! | `ahead.rs` | refuses a position that the cluster cannot have given |
 //! | `outcome_line.rs` | an outcome as JSON, on a line or as a server-sent event |
 //! | `keeper.rs` | the thread that reads for all subscribers |
@@ -17,7 +16,6 @@
 //! files. A position is behind one outcome, so whoever asks from the position of the last outcome that it took in gets
 //! each outcome exactly once.
 
-mod after;
 mod ahead;
 mod archive;
 mod keeper;
@@ -41,10 +39,10 @@ use futures_util::stream::unfold;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
-pub use after::{After, NoPosition};
 pub use archive::OutcomesStart;
 pub use keeper::{Outcomes, Tap};
 
+use crate::after::{After, NoPosition};
 use crate::notation::{domain_of, entity_of};
 use crate::{Faces, Problem};
 use keeper::{Begin, Wanted};

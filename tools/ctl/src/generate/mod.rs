@@ -17,42 +17,12 @@ mod schema;
 mod text;
 mod typescript;
 
-use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use crate::cli::Where;
+use crate::cli::{GenerateCommand, Language};
 use crate::exit::{Ended, Exit};
 use crate::print::Printer;
 use crate::remote::Cluster;
-
-/// `assizectl generate`.
-#[derive(Clone, Debug, Args)]
-pub struct GenerateCommand {
-    /// Which cluster.
-    #[command(flatten)]
-    pub at: Where,
-
-    /// The client's language
-    #[arg(value_enum)]
-    pub language: Language,
-
-    /// The domain's name, such as inventory
-    pub domain: String,
-
-    /// The file's package, in Java and Go [default: the domain's name]
-    #[arg(long, value_name = "NAME")]
-    pub package: Option<String>,
-}
-
-/// A language that has a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[allow(missing_docs, reason = "the help would repeat each name")]
-pub enum Language {
-    Python,
-    Typescript,
-    Java,
-    Go,
-}
 
 /// A file for one language.
 struct Generated {
@@ -98,6 +68,8 @@ fn check_package(language: Language, package: Option<&str>) -> Result<(), String
 
 #[cfg(test)]
 mod tests {
+    use clap::ValueEnum;
+
     use super::*;
 
     #[test]

@@ -19,7 +19,7 @@ pub enum After {
 
 impl After {
     /// The first slot of which outcomes of this shard may lie behind it.
-    pub(super) fn first_slot(self, shard: ShardId) -> Slot {
+    pub(crate) fn first_slot(self, shard: ShardId) -> Slot {
         match self {
             After::Outcome(at) if shard >= at.shard => at.slot,
             After::Slot(slot) | After::Outcome(Position { slot, .. }) => Slot(slot.0.saturating_add(1)),
@@ -27,7 +27,7 @@ impl After {
     }
 
     /// Whether an outcome lies behind it.
-    pub(super) fn is_before(self, outcome: Position) -> bool {
+    pub(crate) fn is_before(self, outcome: Position) -> bool {
         match self {
             After::Slot(slot) => outcome.slot > slot,
             After::Outcome(at) => {
@@ -44,7 +44,7 @@ impl After {
     }
 
     /// The last slot of which all outcomes lie before it.
-    pub(super) fn whole_slot(self) -> Slot {
+    pub(crate) fn whole_slot(self) -> Slot {
         match self {
             After::Slot(slot) => slot,
             After::Outcome(at) => Slot(at.slot.0.saturating_sub(1)),
