@@ -46,7 +46,7 @@ impl Grain {
         hash_mask: u64::MAX,
     };
 
-    /// So many pages fit the smallest segment.
+    /// So many pages fit the smallest segment. No record has more before version 9.
     pub(crate) const SMALL_RECORD_PAGES: u32 = 16;
 
     /// Pages of a record in a log with such segments. A start lists each record, so they are large.

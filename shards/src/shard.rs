@@ -49,8 +49,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::routing::Routing;
 use assize_wire::version::ENGINE;
 use assize_wire::{
-    DomainId, EngineVersion, EntityId, EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot,
-    StreamTime,
+    DomainId, EntityId, EventKey, Hash, LogicVersions, Members, ReplicaId, ShardId, Slot, StreamTime,
 };
 
 use self::home::{Home, ShardParts};
@@ -628,8 +627,10 @@ impl Shard {
             let is_tidy = entities.cache.is_on || u64::from(entities.records()) == entities.present();
             assert!(is_tidy, "no slot is under way, and an absent entity has a record");
         }
-        let is_readable = entities.runs.new.is_for_version_9 || self.logic.engine() >= EngineVersion::V10;
-        assert!(is_readable, "G45: a program of this version could not read its runs");
+        assert!(
+            entities.runs.new.engine <= self.logic.engine(),
+            "G45: a program of this version could not read its runs"
+        );
         self.window.check_invariants();
         self.own.check_invariants(&self.rules);
         self.home.check_invariants(entities);
@@ -685,13 +686,13 @@ impl Shard {
     fn end_examining(&mut self) {
         let work = self.window.examining();
         let manifest = &work.ordered.manifest;
-        let had_sum = self.logic.engine() >= EngineVersion::V7;
+        let had_sum = self.logic.engine().sums_keys();
         for version in manifest.switches() {
             self.logic.set(version);
         }
         self.store.scans.examined = manifest.slot;
         // W7: older heads have no sum, so replicas that started from different ones begin theirs together.
-        if !had_sum && self.logic.engine() >= EngineVersion::V7 {
+        if !had_sum && self.logic.engine().sums_keys() {
             self.warden.sum_from_here(0);
         }
         if let Some(list) = manifest.list() {

@@ -11,6 +11,7 @@ mod readme;
 mod rooms;
 #[path = "../support/src/tree.rs"]
 pub mod tree;
+mod versions;
 mod words;
 
 /// Fails with every finding on a line of its own.

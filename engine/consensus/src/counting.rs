@@ -13,7 +13,7 @@ use crate::quorum::reached_by_majority;
 impl Docket {
     /// The highest version of the engine that a peer's program speaks. An older program does not count.
     pub fn handle_peer_version(&mut self, peer: ReplicaId, highest: EngineVersion) {
-        if highest >= EngineVersion::V9 {
+        if highest.counts_accepts() {
             self.counting.insert(peer);
         } else {
             self.counting.remove(peer);

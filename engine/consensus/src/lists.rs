@@ -108,7 +108,7 @@ impl Docket {
         self.adopt(opening);
         // Whoever had this replica's lease leads no more: its own count or a later leader's showed the list chosen.
         self.leases.end();
-        (self.promise_written, self.lock_written) = (opening, self.lock_written.max(EngineVersion::V7));
+        (self.promise_written, self.lock_written) = (opening, self.lock_written.max(EngineVersion::OF_LISTS));
         (self.members, self.connected) = (members, self.connected & members.all);
         self.disks.adopt(own, &list);
         self.list = Some(list.clone());

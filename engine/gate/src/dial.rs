@@ -3,7 +3,6 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use assize_node::access::Right;
@@ -42,8 +41,7 @@ impl Credentials for AsReplica {
 
     fn callee(&self, site: usize, _host: &str, protocol: Protocol) -> (String, Protocol) {
         let name = self.own().replicas.of(self.only.map_or(site, usize::from));
-        let gateway = if self.gate.wants_proof() { Protocol::MutualGateway } else { Protocol::Gateway };
-        (name, self.by.map_or(protocol, |_| gateway))
+        (name, self.by.map_or(protocol, |_| Protocol::MutualGateway))
     }
 
     fn introduction(&self, connection: &Connection) -> Result<Vec<u8>, TlsError> {
@@ -55,7 +53,7 @@ impl Credentials for AsReplica {
     }
 
     fn expected(&self, connection: &Connection) -> Vec<u8> {
-        let (Connection::Client(side), Some(_), true) = (connection, self.by, self.gate.wants_proof()) else {
+        let (Connection::Client(side), Some(_)) = (connection, self.by) else {
             return Vec::new();
         };
         answer(&self.gate.trust().secrets[0], side).to_vec()
@@ -63,16 +61,6 @@ impl Credentials for AsReplica {
 }
 
 impl Gate {
-    /// Every replica has a program with version 7 of the engine, so each that this one forwards to must prove the
-    /// secret from now on (S28).
-    pub fn ask_for_proofs(&self) {
-        self.asks_for_proofs.store(true, Ordering::Relaxed);
-    }
-
-    fn wants_proof(&self) -> bool {
-        self.asks_for_proofs.load(Ordering::Relaxed)
-    }
-
     /// For a client of all replicas, by their numbers, that submits what an HTTP caller sent (S5).
     pub fn acting_for(self: &Arc<Gate>, by: Submitter) -> Option<Identity> {
         // While TLS is being switched on, the leader may have none yet (S21).

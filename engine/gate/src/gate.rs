@@ -48,7 +48,6 @@ pub struct Gate {
     pub(crate) anonymous_requests: AtomicU64,
     pub(crate) audit: Arc<Audit>,
     pub(crate) replica: u8,
-    pub(crate) asks_for_proofs: AtomicBool,
     /// The replica has been ready, so it knows the cluster's modules.
     pub(crate) knows_modules: AtomicBool,
     /// Bounds the refused users who are being told so.
@@ -111,7 +110,6 @@ impl Gate {
             anonymous_requests: AtomicU64::new(0),
             audit,
             replica: config.replica,
-            asks_for_proofs: AtomicBool::new(false),
             knows_modules: AtomicBool::new(false),
             partings: Arc::new(Semaphore::new(PARTINGS_MAX)),
             reporter: Mutex::default(),

@@ -164,7 +164,7 @@ impl Modules {
     /// Says what has ended.
     #[inline]
     pub(crate) fn step(&mut self, admission: &Usher, at: &Standing, out: &mut Outbox) {
-        if let Some(ask) = self.asking.take_if(|_| !admission.awaits_first_slot(at)) {
+        if let Some(ask) = self.asking.take_if(|_| !admission.awaits_switch(at)) {
             out.reply(
                 ask,
                 if at.is_admitting() { Reply::InForce(admission.logic) } else { Reply::NotLeading },

@@ -8,7 +8,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::event::encode_event;
 use assize_wire::message::Order;
 use assize_wire::submitters::Submitter;
-use assize_wire::{Ballot, EngineVersion, Hash, ShardId, StreamTime};
+use assize_wire::{Ballot, Hash, ShardId, StreamTime};
 
 use crate::admission::{Epoch, Piece, Usher};
 use crate::clients::Clients;
@@ -61,15 +61,11 @@ impl Firing {
                 more |= shard.timers.load_due(at.time_to_come(), &mut shard.store);
                 continue;
             }
-            // Before version 8 a timer needs a key (T6). Keys run out only when a stripe comes, so one goes on trying.
-            let is_full: bool = shard.logic().engine() < EngineVersion::V8
-                && shard.counters().live_keys >= shard.capacities().0;
             let epoch: Epoch = admission.epoch(at);
-            let elsewhere: bool = core::mem::replace(&mut self.epoch, epoch) != epoch || is_full;
+            let elsewhere: bool = core::mem::replace(&mut self.epoch, epoch) != epoch;
             let most = FIRED_TOGETHER.min(clients.trusted_events() as usize);
             let due: Vec<DueEvent> = shard.fire_timers((at.time_to_come(), now), most, elsewhere);
-            let due = &due[..if is_full { due.len().min(1) } else { due.len() }];
-            self.submit(NOBODY, shard.id(), due, (admission, clients, room), at);
+            self.submit(NOBODY, shard.id(), &due, (admission, clients, room), at);
             more = true;
         }
         more
@@ -154,7 +150,7 @@ fn deadline(chosen: StreamTime, to_come: StreamTime, ttl_ns: u64) -> StreamTime 
 
 /// One batch of a shard is under way at a time, so that timers leave room for clients.
 fn may_fire(admission: &Usher, seat: usize, at: &Standing) -> bool {
-    let takes_events = at.is_admitting() && !admission.is_paused;
+    let takes_events = at.is_admitting() && !admission.is_paused && !admission.awaits_switch(at);
     takes_events
         && !(canary::armed(Canary::OneShardFired) && seat > 0)
         && !admission.seats[seat].owed().any(|(to, _)| to.connection == NOBODY)

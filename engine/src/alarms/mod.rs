@@ -14,7 +14,6 @@ pub(crate) mod security;
 mod tables;
 
 use assize_http::{Bulletin, Passing};
-use assize_wire::EngineVersion;
 
 use crate::boot::Replica;
 use crate::config::{Config, ConfigFile};
@@ -77,9 +76,6 @@ impl Alarms {
         founders::check_file(&self.file, replica.list.as_deref(), bulletin);
         self.backup.iter_mut().for_each(|backup| backup.look(readings.last_change(), bulletin));
         self.note_switch(replica);
-        if readings.control.engine >= EngineVersion::V7.0.into() {
-            replica.gate.ask_for_proofs();
-        }
         if readings.is_ready() {
             replica.gate.note_ready();
         }

@@ -204,7 +204,7 @@ impl CorePlan {
     fn build(self, guard: CatchUnwind) -> Result<Core, ReadError> {
         let CorePlan { id, owned, config, agreed, layout, domains, greeting, federation, rehearsal, .. } =
             self;
-        let Logic { in_force: logic, wanted } = self.logic;
+        let Logic { in_force: logic, wanted, .. } = self.logic;
         let recovered = self.recovered;
         let mut loaders = Threads::new(self.directory);
         let identity = log_identity(&self.superblock);

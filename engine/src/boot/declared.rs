@@ -8,7 +8,7 @@ use assize_node::agreed::lock_of;
 use assize_shards::Variant;
 use assize_wal::Superblock;
 use assize_wal::limits::DECLARED_MAX;
-use assize_wire::{EngineVersion, EventKey, Slot};
+use assize_wire::{EventKey, Slot};
 
 use super::BootError;
 use super::rebuild::change;
@@ -30,7 +30,7 @@ pub(crate) fn declare_configured(file: &ConfigFile, domains: &DomainRegistry) ->
         })?;
         tracing::warn!(code = %"faults-declared", entry, "these events end as `fault` without being evaluated");
     }
-    if !wanted.variants.is_empty() && lock_of(&superblock.parameters) < EngineVersion::V9 {
+    if !wanted.variants.is_empty() && !lock_of(&superblock.parameters).declares_variants() {
         tracing::warn!(code = %"faults-declared", "a variant is declared only under engine version 9: until then name each event");
     }
     let declared = wanted.beside(&superblock);

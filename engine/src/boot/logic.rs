@@ -19,6 +19,8 @@ pub(super) struct Logic {
     pub(super) in_force: LogicVersions,
     /// What the operator wants, as far as it is above that.
     pub(super) wanted: LogicVersions,
+    /// The newest version of the engine that the log or the checkpoint has switched to.
+    pub(super) logged: EngineVersion,
 }
 
 /// What evaluates the first slot above the checkpoint: the checkpoint says so. Without one it is what the cluster began
@@ -106,20 +108,15 @@ pub(super) fn tell_of_others(logic: &Logic, recovered: &Recovered, domains: &Dom
     }
     for accept in recovered.accepted.iter().filter_map(|slot| Accept::parse(&slot.payload).ok()) {
         let switches = accept.manifest.switches();
-        switches
-            .filter(|version| version.domain == ENGINE || domains.get(*version).is_some())
-            .for_each(|version| known.set(version));
+        switches.filter(|version| domains.get(*version).is_some()).for_each(|version| known.set(version));
     }
     for domain in
         newest.iter().filter(|other| known.get(other.domain).is_none()).filter_map(|other| domains.get(other))
     {
         let (name, version) = (domain.name(), domain.version());
-        let step: String = match (logic.wanted.get(domain.id()), known.engine() >= EngineVersion::V7) {
-            (None, _) => format!("set `[logic] {name} = {version}` on each replica to add it"),
-            (Some(_), true) => "it joins once every replica has it".to_owned(),
-            (Some(_), false) => {
-                "it joins once every replica has it, under engine version 7 (`assizectl upgrade`)".to_owned()
-            }
+        let step = match logic.wanted.get(domain.id()) {
+            None => format!("set `[logic] {name} = {version}` on each replica to add it"),
+            Some(_) => "it joins once every replica has it".to_owned(),
         };
         tracing::info!("the cluster has no domain {name} yet, so its events are invalid: {step}");
     }

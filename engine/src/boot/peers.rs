@@ -7,8 +7,8 @@ use assize_domain::DomainRegistry;
 use assize_node::Layout;
 use assize_node::{FederationConfig, Secret};
 use assize_wal::superblock::Superblock;
-use assize_wire::CoreId;
 use assize_wire::peer::{PeerIdentity, PeerPorts};
+use assize_wire::{CoreId, EngineVersion};
 
 use super::BootError;
 use crate::config::{Agreed, Config};
@@ -35,6 +35,7 @@ impl Peers {
         layout: &Arc<Layout>,
         superblock: &Superblock,
         identity: &PeerIdentity,
+        logged: EngineVersion,
     ) -> FederationConfig {
         let layout = Arc::clone(layout);
         let Peers { secret, entropy } = self;
@@ -42,6 +43,7 @@ impl Peers {
             core,
             layout,
             identity: identity.clone(),
+            logged,
             incarnation: superblock.incarnation,
             generations: superblock.generations,
             list: superblock.list.clone(),

@@ -8,7 +8,7 @@ use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::limits::DECLARED_MAX;
 use assize_wal::superblock::{SuperblockError, SuperblockStore};
 use assize_wal::{Quarantine, Superblock};
-use assize_wire::{EngineVersion, EventKey, Slot, Speaks};
+use assize_wire::{EventKey, Slot, Speaks};
 
 use super::BootError;
 use crate::config::{Agreed, ConfigFile};
@@ -52,7 +52,7 @@ pub(crate) fn mark_unreadable(file: &ConfigFile, has: Speaks) -> bool {
             |agreed: Agreed| !agreed.members(superblock.list.as_deref()).is_sole_voter(superblock.replica);
         Agreed::decode_for(has, &superblock.parameters).is_ok_and(has_peers)
             && !superblock.guards
-            && lock_of(&superblock.parameters) >= EngineVersion::V8
+            && lock_of(&superblock.parameters).rebuilds_by_itself()
             && superblock
                 .quarantine
                 .is_none_or(|quarantine| quarantine.is_of_disk() && quarantine != Quarantine::UNREADABLE)

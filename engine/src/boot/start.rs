@@ -306,9 +306,6 @@ fn recover_and_run(
     logic::warn_of_held_timers(file);
     check_exposed(file, list)?;
     let gate = Gate::open(file, members, Arc::clone(&domains))?;
-    if lock_of(&found.superblock.parameters) >= EngineVersion::V7 {
-        gate.ask_for_proofs();
-    }
     give_up_pins(&directory);
     let drained: Vec<Drained> = journals::drain(&directory, &found.superblock)?;
 
@@ -319,7 +316,7 @@ fn recover_and_run(
     if needs > has.highest {
         return Err(BootError::Agreed(AgreedError::Newer { needs, has }));
     }
-    let logic = Logic { in_force, wanted };
+    let logic = Logic { in_force, wanted, logged: needs };
     if !logic::awaits_checkpoint(&found.superblock, &recovered) {
         logic::check(&agreed, in_force, &domains)?;
         logic::tell_of_others(&logic, &recovered, &domains);
@@ -333,8 +330,8 @@ fn recover_and_run(
     if let Some(checkpoint) = &recovered.checkpoint {
         tracing::info!(slot = checkpoint.at.slot.0, "starting from the checkpoint after this slot");
     }
-    // Nothing new was written yet, and what is from now on an older program may misread (V4).
-    let locked = agreed.locked(needs.max(has.lowest).max(lock_of(&found.superblock.parameters)));
+    // Older data keeps its lock until this replica meets a peer with this program, or switches (V4, V15).
+    let locked = agreed.locked(needs.max(EngineVersion::OF_LOCKS).max(lock_of(&found.superblock.parameters)));
     let begun = begin(&directory, found, &recovered, config, locked, drained)?;
     let mut config = config.clone();
     let files = FileBudget::of(&config, host.open_files.soft);
@@ -477,7 +474,7 @@ fn run(
             recovered: Arc::clone(&recovered),
             directory: directory.clone(),
             superblock: superblock.clone(),
-            federation: peers.of_core(id, &layout, &superblock, &identity),
+            federation: peers.of_core(id, &layout, &superblock, &identity, logic.logged),
             peers_wait_ns: founding.peers_wait_ns(),
             rehearsal,
             logic,

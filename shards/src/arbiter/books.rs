@@ -4,7 +4,7 @@
 
 use assize_wire::canary::{self, Canary};
 use assize_wire::outcome::{Origin, Status};
-use assize_wire::{EngineVersion, ShardId, StreamTime};
+use assize_wire::{ShardId, StreamTime};
 
 use super::asks::Asks;
 use super::rules::Rules;
@@ -50,7 +50,7 @@ impl<'a> Books<'a> {
             sheet,
             counters: self.counters,
             keys: asks.map_or(Keys::Own(self.warden), Keys::Asked),
-            checks_responses: stripe.versions.engine() >= RESPONSES_CHECKED_FROM,
+            checks_responses: stripe.versions.engine().checks_responses(),
         }
     }
 }
@@ -92,6 +92,3 @@ impl StripeBooks<'_> {
         (entry.first(), Origin::new(own, first_shard, entry.had_another(deadline)))
     }
 }
-
-/// Under an older version, a response that had decayed in the leader's memory could leave as a duplicate's answer.
-const RESPONSES_CHECKED_FROM: EngineVersion = EngineVersion(6);

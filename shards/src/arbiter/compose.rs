@@ -5,12 +5,12 @@
 
 use alloc::vec::Vec;
 
+use assize_wire::EntityId;
 use assize_wire::annex::{Detail, Tag, Touched};
 use assize_wire::event::EVENT_HEADER_BYTES;
 use assize_wire::limits::padded;
 use assize_wire::outcome::Outcome;
 use assize_wire::stripe::Stripe;
-use assize_wire::{EngineVersion, EntityId};
 
 use super::books::{Books, StripeBooks};
 use super::digest::Digested;
@@ -190,7 +190,7 @@ impl Composer {
     /// All events are composed.
     pub(crate) fn finish(&mut self, rules: &Rules, plan: &Plan) -> Published {
         let stripe = &plan.stripe;
-        if stripe.versions.engine() >= EngineVersion::V8 {
+        if stripe.versions.engine().tags_outcomes() {
             assert_eq!(self.tags.len(), stripe.events as usize, "U2: each event has a tag");
             // Empty entries go before the tags, so that a released reader takes no tag for an entry.
             self.touched.resize(self.touched.len().max(self.tags.len()), 0);

@@ -184,7 +184,7 @@ impl Decider<'_> {
     /// T6: nobody retries the event of a timer, so it runs without a place for its key.
     #[cold]
     fn decide_at_full_table(&mut self, event: Event<'_>, is_named: bool) -> Decision {
-        let is_timer = self.engine >= EngineVersion::V8 && self.rules.routing.is_timer_key(event.key());
+        let is_timer = self.engine.runs_timers_without_key() && self.rules.routing.is_timer_key(event.key());
         if !is_timer || !is_named || self.is_declared(event.key()) {
             return Decision::Unrun(Unrun::Full);
         }
@@ -306,7 +306,7 @@ impl Decider<'_> {
         self.long_keys.forget_unused();
         let declared = &self.rules.declared;
         if !declared.is_empty()
-            && self.engine >= EngineVersion::V9
+            && self.engine.declares_variants()
             && logic.variant_of(event.payload()).is_declared(declared, self.slot, self.rules.shard)
         {
             self.rules.guard.tell_own_fault(

@@ -22,12 +22,12 @@
 
 use alloc::vec::Vec;
 
+use assize_wire::EntityId;
 use assize_wire::annex::Change;
 use assize_wire::canary::{self, Canary};
 use assize_wire::large::{push_state_behind, take_state};
 use assize_wire::limits::padded;
 use assize_wire::outcome::{OUTCOME_HEADER_BYTES, Outcome, Status};
-use assize_wire::{EngineVersion, EntityId, Speaks};
 
 use super::rules::Rules;
 use super::stripe::ChosenStripe;
@@ -167,8 +167,8 @@ pub(super) fn write_preamble(stripe: &ChosenStripe, rules: &Rules, out: &mut Vec
     out.extend_from_slice(&stripe.ordered.hash.0);
     out.extend_from_slice(&rules.shard.0.to_le_bytes());
     let engine = stripe.versions.engine();
-    let is_too_early = canary::armed(Canary::CorrectedAtOnce) && rules.domains.speaks() == Speaks::TRIAL;
-    if engine >= EngineVersion::TRIAL || is_too_early {
+    let is_too_early = canary::armed(Canary::CorrectedAtOnce) && rules.domains.speaks().highest.is_trial();
+    if engine.is_trial() || is_too_early {
         out.extend_from_slice(&engine.0.to_le_bytes());
     }
 }

@@ -145,7 +145,7 @@ impl Reacher {
         let target = if is_note { Target::Records(task.slot) } else { target };
         let domain = task.event.domain();
         // No earlier version reads a run of history.
-        let has_history = event.engine >= EngineVersion::V9;
+        let has_history = event.engine.has_history();
         let (_, changes) = self.draft.result();
         let new_state = move |change| {
             let Change { entity, state, loaded, is_history, .. } = change;

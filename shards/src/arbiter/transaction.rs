@@ -13,7 +13,7 @@ use assize_wire::canary::{self, Canary};
 use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::transaction::Summary;
 use assize_wire::version::ENGINE;
-use assize_wire::{DomainId, EngineVersion, EventKey, Slot};
+use assize_wire::{DomainId, EventKey, Slot};
 
 use super::piece::{PieceAt, write_unchanged, write_with_changes};
 use super::runner::Runner;
@@ -127,7 +127,8 @@ impl Running {
         let script = runner.script();
         runner.rules().guard.tell_own_fault(script.slot, self.outcome.key, Some(member.domain), &excess);
         let figures = excess.encode();
-        let response = if script.versions.engine() >= EngineVersion::V10 { &figures[..] } else { &[] };
+        let response =
+            if script.versions.engine().names_excess_of_transactions() { &figures[..] } else { &[] };
         let outcome = self.outcome.of_member(self.members_run, member.domain);
         write_unchanged(&Outcome { status: Status::Fault, reason: 0, response, ..outcome }, out)
     }

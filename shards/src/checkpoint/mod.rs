@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 
 use assize_lanes::PieceHasher;
 use assize_wire::checkpoint::{ENTITY_HEAD_BYTES, PART_HEAD_BYTES, PartHead, SAVED_KEY_BYTES, SumDigest};
-use assize_wire::{EngineVersion, Hash, LogicVersions, ShardId, Slot, StreamTime};
+use assize_wire::{Hash, LogicVersions, ShardId, Slot, StreamTime};
 
 use crate::limits::{
     CHECKPOINT_RECORD_BYTES_MIN, CHECKPOINT_STEP_ENTITIES, CHECKPOINT_STEP_KEYS,
@@ -398,15 +398,13 @@ impl Shard {
         let has_modules =
             self.rules.domains.meets_modules(&head.logic) && budget.entities < Budget::ALL.entities;
         let whole_max = if has_modules { budget.grain.whole_entities } else { u32::MAX };
-        head.logic.engine() >= EngineVersion::V7
-            && head.entities > self.store.entities.turns_at().min(whole_max).into()
+        head.logic.engine().has_runs() && head.entities > self.store.entities.turns_at().min(whole_max).into()
     }
 
     /// A peer is about to send the rows of this part in order. Returns their runs, unless the rows fit memory (G42).
     pub fn runs_for(&mut self, head: &PartHead) -> Option<PartRuns> {
         let needs_runs = self.is_outgrown_by(head) && self.store.entities.runs.now().has_agreed_order();
-        let is_for_version_9 = head.logic.engine() < EngineVersion::V10;
-        needs_runs.then(|| self.store.entities.runs.begin_part(head.entities, 1, is_for_version_9))
+        needs_runs.then(|| self.store.entities.runs.begin_part(head.entities, 1, head.logic.engine()))
     }
 
     /// Whether its entities lie in runs, and would do so under any other budget (G28).
@@ -418,10 +416,7 @@ impl Shard {
     /// Its next whole checkpoint gives its entities in the order of their hashes. Only for a shard that runs no more
     /// slots, under version 7 or later.
     pub fn order_entities(&mut self) {
-        assert!(
-            self.logic.engine() >= EngineVersion::V7 && self.taking.is_none(),
-            "G42: it cannot have runs"
-        );
+        assert!(self.logic.engine().has_runs() && self.taking.is_none(), "G42: it cannot have runs");
         if !self.store.has_runs() {
             self.turn_to_runs();
         }
@@ -435,7 +430,7 @@ impl Shard {
         let mut new = runs.new;
         new.last_id = id_floor;
         new.grain.record_pages = Grain::record_pages_max(segment_bytes);
-        new.is_for_version_9 = self.logic.engine() < EngineVersion::V10;
+        new.engine = self.logic.engine();
         PartRuns::new(runs.now().order, new, rows_max, shards)
     }
 

@@ -10,7 +10,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
-use assize_wire::{EngineVersion, ShardId, Slot};
+use assize_wire::{ShardId, Slot};
 
 use super::Shard;
 use super::waits::Wait;
@@ -155,7 +155,7 @@ impl Shard {
         if !self.note_preparing(step) {
             return false;
         }
-        self.warden.marks = (self.logic.engine() >= EngineVersion::V8).then_some(self.rules.shard);
+        self.warden.marks = self.logic.engine().marks_keys().then_some(self.rules.shard);
         self.slice.open_own();
         self.window.examining_mut().unjudged ^= 1 << self.rules.shard.0;
         true

@@ -4,7 +4,7 @@
 //! carries out the reads and writes, and tells of each durable record of keys.
 
 use assize_wire::stripe::Stripe;
-use assize_wire::{EngineVersion, ShardId, Slot};
+use assize_wire::{ShardId, Slot};
 
 use super::Shard;
 use crate::arbiter::ChosenStripe;
@@ -206,10 +206,10 @@ impl Shard {
     pub(crate) fn turn_to_runs_when_due(&mut self) {
         self.store.entities.take_from_pool();
         // A checkpoint of an earlier slot must be one that the version before reads.
-        self.may_spill |=
-            !self.may_spill && self.taking.is_none() && self.logic.engine() >= EngineVersion::V7;
-        self.store.entities.runs.new.is_for_version_9 &=
-            self.taking.is_some() || self.logic.engine() < EngineVersion::V10;
+        if self.taking.is_none() {
+            self.may_spill |= self.logic.engine().has_runs();
+            self.store.entities.runs.new.engine = self.logic.engine();
+        }
         if self.may_spill
             && self.store.entities.outgrow()
             && self.own.examining.is_none()

@@ -19,9 +19,9 @@ use crate::superblock::agreed;
 use crate::{input, written};
 
 pub(crate) fn peer(parser: u8, data: &[u8]) -> Option<()> {
-    match parser % 7 {
-        5 => chosen_list(data),
-        6 => rdma_note(data),
+    match parser % 4 {
+        2 => chosen_list(data),
+        3 => rdma_note(data),
         version => message(VERSIONS[usize::from(version)], data),
     }
 }
@@ -119,30 +119,24 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
             item: PartItem::Head { records: 3 },
             bytes: &[5; 9][..],
         }),
+        ShardMessage::Part(CheckpointRecord { slot, index: 1, item: PartItem::Runs, bytes: &[5; 9][..] }),
     ];
     let docket = docket.map(|message| ControlMessage::Docket { clock_ns: 7, generations, message });
     let messages =
         docket.into_iter().chain(control).map(PeerMessage::Control).chain(shard.map(PeerMessage::Shard));
     let mut seeds = Vec::new();
     for message in messages {
-        // Version 6 knows no lists.
-        let first = (message.kind().since().0 - VERSIONS[0].0) as u8;
-        for (parser, version) in (0..).zip(VERSIONS).skip(first.into()) {
+        for (parser, version) in (0..).zip(VERSIONS) {
             let bytes = written(|out| message.encode(version, out));
             let PeerFrame { kind, payload, tail, .. } = frame_in(&bytes, version);
             seeds.push(input(parser, &[&[kind as u8, tail.len() as u8], tail, payload]));
         }
     }
-    let runs = CheckpointRecord { slot, index: 1, item: PartItem::Runs, bytes: &[5; 9][..] };
-    let bytes = written(|out| PeerMessage::Shard(ShardMessage::Part(runs)).encode(EngineVersion::V9, out));
-    let PeerFrame { kind, payload, tail, .. } = frame_in(&bytes, EngineVersion::V9);
-    seeds.push(input(3, &[&[kind as u8, tail.len() as u8], tail, payload]));
     let note = written(|out| Note::At(Endpoint { mtu: 3, ..Endpoint::default() }).write(out));
-    seeds.push(input(5, &[&list().ordered().manifest.encode()]));
-    seeds.push(input(5, &[list().to_hex().as_bytes()]));
-    seeds.push(input(6, &[&note[PEER_FRAME_HEADER_BYTES..]]));
+    seeds.push(input(2, &[&list().ordered().manifest.encode()]));
+    seeds.push(input(2, &[list().to_hex().as_bytes()]));
+    seeds.push(input(3, &[&note[PEER_FRAME_HEADER_BYTES..]]));
     seeds
 }
 
-const VERSIONS: [EngineVersion; 5] =
-    [EngineVersion::V6, EngineVersion::V7, EngineVersion::V8, EngineVersion::V9, EngineVersion::TRIAL];
+const VERSIONS: [EngineVersion; 2] = [EngineVersion::NEWEST, EngineVersion::TRIAL];

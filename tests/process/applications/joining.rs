@@ -2,9 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{addresses, apply, outcomes, state};
+use super::{apply, outcomes, state};
 use crate::cluster::{Running, released_cluster};
-use crate::ctl::ctl_document;
 use crate::engine::Engine;
 use crate::faces::{ask_until, post};
 use crate::load::Load;
@@ -89,23 +88,20 @@ fn domains_join_released_data_under_load_and_survive_restart_rebuild_rejoin_and_
     let cluster = released_cluster("5507424");
     let mut running = Running::start(&cluster);
     let all = json!({"all": [super::adjust("item:1:1", 1)]});
-    assert!(
-        post(running.engine(0), None, &all).body.contains("assizectl upgrade"),
-        "transactions need version 7"
-    );
-    for replica in 0..3 {
+    assert_eq!(post(running.engine(0), None, &all).status, 200, "a transaction waits for the switch (V14)");
+    let leader = cluster.leader();
+    let install = |running: &mut Running<'_>, replica: usize| {
         cluster.sites[replica].more_domains.set(true);
         cluster.sites[replica].more.replace("[logic]\nbank = 1\npost = 1\n".to_owned());
         running.restart(replica);
-    }
+    };
+    install(&mut running, (leader + 1) % 3);
     let open = bank(json!({"open": {"account": "early"}}));
-    assert_eq!(post(running.engine(0), None, &open).status, 422, "no domain joins under version 6");
-    ask_until(running.engine(cluster.leader()), "/v1/status", |answer| {
-        answer.json()["connected"][1].is_u64()
-    });
+    assert_eq!(post(running.engine((leader + 1) % 3), None, &open).status, 422, "the others lack the domain");
+    install(&mut running, leader);
     let load = Load::one_by_one(&cluster.sites[cluster.leader()].address(), 1, &mut rng);
     load.wait_for_answers(20);
-    assert_eq!(ctl_document(&["upgrade", "--to", "7", "--http", &addresses(&running)], 0)["in_force"], 7);
+    install(&mut running, (leader + 2) % 3);
     ask_until(running.engine(0), "/v1/status", |status| {
         status.json()["domains"].as_array().unwrap().iter().filter(|domain| domain["version"] == 1).count()
             == 4

@@ -27,7 +27,7 @@ const RELEASED: [Released; 2] = [
     Released { commit: "5507424", version: 6, digest: "fae23df91a30f2f7", live_keys: 120 },
 ];
 
-/// LowestOrdered, V9. All stop and start with the new program, which is killed at any step of that, too. Nothing is
+/// LowestOrdered, V9, V14. All stop and start with the new program, which is killed at any step of that, too. Nothing is
 /// lost, and what was submitted then has no effect when it comes again.
 #[test]
 fn v9_what_released_programs_stored_opens_whole() {
@@ -57,17 +57,16 @@ fn v9_what_released_programs_stored_opens_whole() {
         running.spawn_all();
         running.wait_until_serving();
         for replica in 0..REPLICAS {
-            let switched = |status: &Value| status["engine"]["in_force"] == 6;
+            let switched = |status: &Value| status["engine"]["in_force"] == 9;
             ask_until(running.engine(replica), "/v1/status", |answer| switched(&answer.json()));
         }
         let http = running.engine(0).http();
         let set = ["members", "set", "--entity-capacity", "4000", "--http", &http];
-        assert!(ctl_document(&set, 11)["error"].as_str().unwrap().contains("assizectl upgrade"));
         let all: Vec<String> = (0..REPLICAS).map(|replica| running.engine(replica).http()).collect();
         ask_until(running.engine(cluster.leader()), "/v1/status", |answer| {
             answer.json()["connected"][1].is_u64()
         });
-        assert_eq!(ctl_document(&["upgrade", "--to", "7", "--http", &all.join(",")], 0)["in_force"], 7);
+        assert_eq!(ctl_document(&["upgrade", "--http", &all.join(",")], 0)["in_force"], 10);
         assert_eq!(ctl_document(&set, 0)["list"], 1);
         for (entity, quantity) in
             [("item:1:1", 923), ("item:1:2", 1980), ("item:1:3", 3077), ("item:1:4", 4321), ("item:1:9", 120)]

@@ -96,7 +96,8 @@ impl Replica {
             assize_node::LeapGuard { leap_ns: self.shape.clock_skew_ns, hold_ns: self.shape.leap_hold_ns };
         self.cores.iter_mut().for_each(|core| core.guard_clock(guard));
         self.cores.iter_mut().for_each(|core| core.limit_reads(self.shape.reads));
-        if self.shape.lock >= assize_wire::EngineVersion::V8 {
+        // Some runs gather their commits, and others do not.
+        if self.shape.lock == assize_wire::EngineVersion::NEWEST {
             self.cores.iter_mut().for_each(|core| core.commit_every(500_000));
         }
         if let Some(period_ns) = self.shape.scrub_every_ns {

@@ -52,6 +52,12 @@ impl Replica {
             && !gauges.any(|gauges| gauges.connected.has(peer))
     }
 
+    /// Whether it runs, and has been told no switch to a version that its program speaks.
+    pub(crate) fn is_before_switch(&self) -> bool {
+        let mut gauges = self.cores.iter().filter_map(Core::control_gauges);
+        gauges.any(|gauges| gauges.engine < self.shape.speaks.lowest)
+    }
+
     pub(crate) fn told_switch(&mut self, ask: u64, end: &SwitchEnd) {
         trace!("replica {}, order {ask}: {end}", self.shape.replica);
         self.orders.open.remove(&ask);

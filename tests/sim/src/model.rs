@@ -14,7 +14,7 @@ use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::version::ENGINE;
 use assize_wire::{
-    Control, DomainId, EngineVersion, EntityId, EventKey, Hash, List, Position, ShardId, Slot,
+    Control, DomainId, EngineVersion, EntityId, EventKey, Hash, List, Position, ShardId, Slot, Speaks,
 };
 
 use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, NOT_DUE, Op, UNREADABLE, VERSION, due_at};
@@ -278,6 +278,11 @@ impl Model {
         }
     }
 
+    /// The older programs have stopped for good, and none had promised more than this.
+    pub(crate) fn end_older_programs(&mut self, promised: assize_wire::Ballot) {
+        self.agreed.last_older_ballot = Some(promised);
+    }
+
     /// V10, V12: keys keep a longer TTL until the last deadline that it allowed has passed.
     fn take_parameters(&mut self, list: &List) {
         assert!(self.engine >= EngineVersion::V7.0, "[versions] a list under version {}", self.engine);
@@ -298,6 +303,12 @@ impl Model {
         }
         let mut outcomes = Vec::new();
         let stripe = Stripe::parse(bytes).unwrap();
+        assert!(
+            self.engine >= Speaks::THIS.lowest.0
+                || self.agreed.last_older_ballot.is_none_or(|last| stripe.head.ballot <= last),
+            "[versions] V14: slot {slot} has events that were admitted under version {}",
+            self.engine
+        );
         let events: Vec<Event<'_>> = stripe.events().map(Result::unwrap).collect();
         for (index, (&event, by)) in events.iter().zip(submitters::each(stripe.submitters)).enumerate() {
             let position = Position { slot, shard, index: index as u32 };

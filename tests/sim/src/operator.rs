@@ -4,7 +4,6 @@ use assize_node::RejoinNotice;
 use assize_node::agreed::raise_lock;
 use assize_wal::superblock::{FoundSuperblock, Superblock, SuperblockStore, find};
 use assize_wal::{Quarantine, SegmentReader};
-use assize_wire::EngineVersion;
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations};
 
@@ -53,7 +52,6 @@ impl Replica {
         self.set_segments_left(self.segments_left());
         let mut first = first_superblock(&self.shape, Generation::rejoined(formatted_ns), true);
         if let Some(list) = list {
-            raise_lock(&mut first.parameters, EngineVersion::V7);
             first.adopt(list);
         }
         let device = &mut self.disk.device;
@@ -101,7 +99,7 @@ pub(crate) fn first_superblock(shape: &Shape, disk: Generation, rejoins: bool) -
     generations.learn(shape.replica, disk);
     // Of the agreed parameters only the lock is read here.
     let mut parameters = vec![0; 112];
-    raise_lock(&mut parameters, if rejoins { EngineVersion::V6 } else { shape.lock });
+    raise_lock(&mut parameters, if rejoins { shape.speaks.lowest } else { shape.lock });
     Superblock {
         parameters,
         generations,

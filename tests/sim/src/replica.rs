@@ -118,6 +118,8 @@ pub struct Seen {
     pub switched: u64,
     /// Starts with an older program than before.
     pub went_back: u64,
+    /// Refusals because a cluster of older programs may run an older version (V15).
+    pub older_refused: u64,
     /// Times that it stopped for want of the logic that the cluster switched to.
     pub logic_missing: u64,
     /// Times that an operator had it hand over and the replica that was told leads.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use assize_consensus::DocketConfig;
 use assize_domain::DomainRegistry;
-use assize_node::boot::{docket_start, restore_shard};
+use assize_node::boot::{docket_start, newest_engine, restore_shard};
 use assize_node::{
     ControlStart, CoordinatorStart, Core, CoreConfig, CoreStart, ElectionTimes, Greeting, Layout, LeaseUse,
     LogicStart, Program, UsherLimits,
@@ -18,8 +18,8 @@ use assize_wire::peer::{PeerIdentity, PeerPorts};
 use assize_wire::routing::Routing;
 use assize_wire::version::ENGINE;
 use assize_wire::{
-    ClusterId, CoreId, EngineVersion, Hash, LogId, LogicVersion, LogicVersions, Members, ReplicaId, ShardId,
-    Speaks,
+    Ballot, ClusterId, CoreId, EngineVersion, Hash, LogId, LogicVersion, LogicVersions, Members, ReplicaId,
+    ShardId, Speaks,
 };
 
 use crate::bank::{BANK, Bank, NEXT_VERSION, VERSION};
@@ -141,6 +141,8 @@ pub struct Agreed {
     pub entity_capacity: u32,
     /// The version of the engine under which the first slot runs.
     pub engine: EngineVersion,
+    /// Events may be admitted under an older version of the engine through this ballot, or under any (V14).
+    pub last_older_ballot: Option<Ballot>,
 }
 
 impl Shape {
@@ -150,7 +152,7 @@ impl Shape {
         Shape {
             replica: ReplicaId(0),
             changes_members: false,
-            lock: EngineVersion::V6,
+            lock: Speaks::THIS.lowest,
             replicas: 1,
             copies: 1,
             election: ElectionTimes::DEFAULT,
@@ -202,6 +204,17 @@ impl Shape {
         shape
     }
 
+    /// The same with a program that has only this older version of the engine. It writes older data.
+    #[must_use]
+    pub fn with_older_program(self, version: EngineVersion) -> Shape {
+        Shape { lock: version, speaks: Speaks { lowest: version, highest: version }, ..self }
+    }
+
+    /// Whether its program admits events under a version that this one only replays.
+    pub(crate) fn has_older_program(&self) -> bool {
+        self.speaks.lowest < Speaks::THIS.lowest
+    }
+
     /// Another core map: what a replica may be configured to at any start.
     pub fn remap(&mut self, random: &mut Random) {
         self.cores = 1 + random.below(u64::from(self.shards.min(4))) as u16;
@@ -216,6 +229,7 @@ impl Shape {
         let engine = if self.is_alone() { self.lock } else { EngineVersion::FIRST };
         Agreed {
             engine,
+            last_older_ballot: (!self.has_older_program()).then_some(Ballot::NONE),
             reaches: self.reaches,
             routing: self.routing(),
             ttl_ns,
@@ -325,9 +339,7 @@ pub(crate) fn program_of(
     if shape.has_next_logic || logic.get(BANK) != first.get(BANK) {
         register(Bank(NEXT_VERSION));
     }
-    if shape.speaks == Speaks::TRIAL {
-        domains.speak_trial_version();
-    }
+    domains.speak(shape.speaks);
     (Arc::new(domains), first, logic)
 }
 
@@ -424,7 +436,7 @@ pub fn build_core(
                 cores: shape.cores(),
             },
         }),
-        federation: federation(shape, id, &layout, superblock, domains.versions().collect()),
+        federation: federation(shape, id, &layout, superblock, &domains, newest_engine(recovered, logic)),
         domains,
         guard: Arc::new(Guard),
         logic,
@@ -453,7 +465,8 @@ fn federation(
     core: CoreId,
     layout: &Arc<Layout>,
     superblock: &Superblock,
-    logic: Vec<LogicVersion>,
+    domains: &DomainRegistry,
+    logged: EngineVersion,
 ) -> FederationConfig {
     if shape.is_alone() {
         return FederationConfig::alone(core, Arc::clone(layout), CLUSTER);
@@ -470,7 +483,7 @@ fn federation(
         domains: "bank".to_owned(),
         speaks: shape.speaks,
         later: Default::default(),
-        logic,
+        logic: domains.versions().collect(),
     };
     let mut random = drawn(shape, superblock);
     let mut entropy = [0; 32];
@@ -479,6 +492,7 @@ fn federation(
         core,
         layout: Arc::clone(layout),
         identity,
+        logged,
         incarnation: superblock.incarnation,
         generations: superblock.generations,
         list: superblock.list.clone(),

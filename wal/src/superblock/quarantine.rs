@@ -77,7 +77,7 @@ impl Quarantine {
     #[must_use]
     pub fn of_damage(slot: Slot, shard: ShardId, engine: EngineVersion) -> Quarantine {
         let kind: QuarantineKind =
-            if engine >= EngineVersion::V7 { QuarantineKind::Damage } else { QuarantineKind::State };
+            if engine.names_damage() { QuarantineKind::Damage } else { QuarantineKind::State };
         Quarantine { kind, slot, shard: Some(shard), ..Quarantine::REBUILD }
     }
 

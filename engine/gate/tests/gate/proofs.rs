@@ -118,7 +118,6 @@ fn s5_only_a_replica_with_the_secret_acts_for_others() {
 fn s28_a_gateway_believes_no_replica_that_lacks_the_secret() {
     let place = Place::new();
     let forwarding = place.gate(1);
-    forwarding.ask_for_proofs();
     let identity = forwarding.acting_for(Submitter::named("orders").unwrap()).unwrap();
     let hear = |address| {
         let (mut stream, mut said) = (connect(address, &identity, "localhost", Protocol::Client), [0; 7]);

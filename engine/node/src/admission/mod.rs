@@ -38,7 +38,7 @@ use assize_wal::{BlockBuffer, BufferPool};
 use assize_wire::event::Event;
 use assize_wire::message::Order;
 use assize_wire::routing::Routing;
-use assize_wire::{Ballot, CoreId, EngineVersion, LogicVersions, ShardId, Slot};
+use assize_wire::{Ballot, CoreId, LogicVersions, ShardId};
 
 use crate::layout::Layout;
 use crate::limits::UsherLimits;
@@ -151,7 +151,7 @@ impl Usher {
     /// The shard that takes all of a request with these events, if that is to stay whole (W8). That of its first key
     /// often owns the others, too, and then asks nobody.
     pub(crate) fn shard_for(&self, order: Order, events: &[u8]) -> Option<ShardId> {
-        (order == Order::Whole && self.logic.engine() >= EngineVersion::V8).then_some(())?;
+        (order == Order::Whole).then_some(())?;
         let first: ShardId = self.routing.shard_of_key(Event::parse(events).ok()?.0.key());
         Some(self.seats.get(self.seat_index(first).unwrap_or(0)).map_or(first, |seat| seat.shard))
     }
@@ -235,12 +235,13 @@ impl Usher {
 
     /// Whether requests wait with their clients.
     pub(crate) fn takes_nothing(&self, at: &Standing) -> bool {
-        self.has_queue() || self.is_paused || self.awaits_first_slot(at)
+        self.has_queue() || self.is_paused || self.awaits_switch(at)
     }
 
-    /// A new cluster's first slot brings its version into force. Until then this core would refuse what that allows.
-    pub(crate) fn awaits_first_slot(&self, at: &Standing) -> bool {
-        at.chosen == Slot::ZERO && at.is_admitting() && at.engine < self.domains.speaks().lowest
+    /// Nothing is admitted under a version that this program only replays (V14). The leader's next slot switches, in a
+    /// new cluster as in one with older data.
+    pub(crate) fn awaits_switch(&self, at: &Standing) -> bool {
+        at.is_admitting() && at.engine < self.domains.speaks().lowest
     }
 
     /// Whether a shard has told events `busy` for want of a place, and has placed none since.

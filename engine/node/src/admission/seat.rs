@@ -14,7 +14,7 @@ use assize_wire::manifest::StripeRef;
 use assize_wire::message::Order;
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, StripeHead};
 use assize_wire::submitters::{RUN_BYTES_MAX, Submitter};
-use assize_wire::{Ballot, EngineVersion, Hash, ShardId, StripeId};
+use assize_wire::{Ballot, Hash, ShardId, StripeId};
 
 use super::apart::Apart;
 use super::held::{HeldStripe, HeldStripes};
@@ -173,7 +173,7 @@ impl Seat {
     ) -> Option<u64> {
         let ends: &[u32] = &batch.ends[from..];
         // Stripes of other cores add keys to this slice, and no seat can count those.
-        let is_shared: bool = at.routing.shards > 1 && at.engine >= EngineVersion::V8;
+        let is_shared: bool = at.routing.shards > 1;
         let is_at_risk: bool =
             Refusals::may_be_early(batch.deadline?, at) || is_shared || self.may_fill(ends.len());
         if !is_at_risk || batch.order == Order::Any {

@@ -4,7 +4,6 @@
 //! later version of the engine takes every transaction that an earlier one takes.
 
 use assize_domain::reach::{Excess, Limit};
-use assize_wire::EngineVersion;
 use assize_wire::limits::{
     RESPONSE_BYTES_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_EVENTS_MAX, TRANSACTION_USES_MAX,
 };
@@ -55,7 +54,7 @@ impl TransactionSize {
     }
 
     /// It takes at most half of the agreed stripe, and so do its outcomes: every replica's segments hold that.
-    pub(super) fn check(&self, limits: &UsherLimits, engine: EngineVersion) -> Result<(), Excess> {
+    pub(super) fn check(&self, limits: &UsherLimits) -> Result<(), Excess> {
         let half = limits.agreed_stripe_bytes as usize / 2;
         let places = (limits.agreed_stripe_events as usize).min(half / OUTCOME_BYTES);
         // The head takes a place, and large responses take further ones.
@@ -64,19 +63,12 @@ impl TransactionSize {
             Excess::over(Limit::TransactionEvents, events_max.min(TRANSACTION_EVENTS_MAX), self.events)
                 .or(Excess::over(Limit::TransactionBytes, half.min(TRANSACTION_BYTES_MAX), self.bytes))
                 .or(Excess::over(Limit::TransactionUses, TRANSACTION_USES_MAX, self.uses))
-                .or(self.excess_of_outcomes(engine));
+                .or(self.excess_of_outcomes());
         excess.map_or(Ok(()), Err)
     }
 
-    fn excess_of_outcomes(&self, engine: EngineVersion) -> Option<Excess> {
+    fn excess_of_outcomes(&self) -> Option<Excess> {
         let reached_bytes = self.response_bytes + self.changed_bytes;
-        if engine < EngineVersion::V9 {
-            return Excess::over(
-                Limit::TransactionUses,
-                TRANSACTION_USES_MAX,
-                self.uses + reached_bytes / USE_BYTES,
-            );
-        }
         let needed = (1 + self.events) * OUTCOME_BYTES + self.plain_uses * USE_BYTES + reached_bytes;
         Excess::over(Limit::TransactionRoom, ROOM_BYTES, needed)
     }
@@ -92,7 +84,7 @@ const ROOM_BYTES: usize = 2657 << 10;
 
 const _: () = assert!(
     (1 + TRANSACTION_EVENTS_MAX) * OUTCOME_BYTES + (TRANSACTION_USES_MAX + 1) * USE_BYTES <= ROOM_BYTES,
-    "version 9 takes every transaction that version 8 takes"
+    "the room holds every transaction of plain events"
 );
 const _: () = assert!(
     ROOM_BYTES + (1 + TRANSACTION_EVENTS_MAX) * 64 <= TRANSACTION_OUTCOME_BYTES_MAX as usize,

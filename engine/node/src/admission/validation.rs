@@ -15,7 +15,7 @@ use assize_wire::stripe::STRIPE_HEADER_BYTES;
 use assize_wire::submitters::RUN_BYTES_MAX;
 use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
-use assize_wire::{EngineVersion, LogicVersion, LogicVersions, ShardId};
+use assize_wire::{LogicVersion, LogicVersions, ShardId};
 
 use super::submit::Turned;
 use super::transaction_size::{Reached, TransactionSize};
@@ -163,7 +163,7 @@ impl<'a> Validator<'a> {
     #[inline(never)]
     fn reaching(&mut self, event: &Event<'_>, in_force: &dyn Domain, reach: &mut Reach) -> Result<(), u16> {
         let own = in_force.reach();
-        if own.is_some() && self.logic.engine() < EngineVersion::V8 {
+        if own.is_some() && !self.logic.engine().has_reach() {
             return Err(ReachReason::NeedsUpgrade.number());
         }
         if self.routing.shards == 1 {
@@ -178,7 +178,7 @@ impl<'a> Validator<'a> {
             // Only a transaction adds these up.
             if self.needs == Needs::Outline {
                 self.reached =
-                    Some(Reached { response_bytes: self.response_bytes(own, event), changed_bytes });
+                    Some(Reached { response_bytes: Self::response_bytes(own, event), changed_bytes });
             }
         }
         // A later version may be in force by the time that it runs.
@@ -208,12 +208,11 @@ impl<'a> Validator<'a> {
     }
 
     /// The most that an event returns.
-    fn response_bytes(&self, own: &dyn Reaching, event: &Event<'_>) -> usize {
-        match self.logic.engine() >= EngineVersion::V9 {
-            // Version 9 may be in force by the time that it runs.
-            _ if own.is_scan(event.payload()) => LARGE_RESPONSE_BYTES_MAX,
-            true => own.response_bytes_of(event.payload()),
-            false => own.response_bytes_max(),
+    fn response_bytes(own: &dyn Reaching, event: &Event<'_>) -> usize {
+        if own.is_scan(event.payload()) {
+            LARGE_RESPONSE_BYTES_MAX
+        } else {
+            own.response_bytes_of(event.payload())
         }
     }
 
@@ -243,12 +242,8 @@ impl<'a> Validator<'a> {
             + event.bytes().len()
             + 2 * RUN_BYTES_MAX * usize::from(carried(event).is_some())
             <= self.limits.stripe_bytes;
-        let is_spoken: bool = match event.version() {
-            SWEEP_CARRIER_VERSION => {
-                self.logic.engine() >= EngineVersion::V10 && SourceId::in_key(event.key()).0.is_of_sweep()
-            }
-            _ => self.logic.engine() >= EngineVersion::V8,
-        };
+        let is_spoken = event.version() != SWEEP_CARRIER_VERSION
+            || self.logic.engine().carries_sweeps() && SourceId::in_key(event.key()).0.is_of_sweep();
         let Some(inner) = carried(event).filter(|_| is_spoken) else {
             return Command::parse(event.payload())
                 .filter(|_| fits)
@@ -293,17 +288,13 @@ impl<'a> Validator<'a> {
         known: u64,
         reach: &mut Reach,
     ) -> Result<(), Invalid> {
-        let engine = self.logic.engine();
-        if engine < EngineVersion::V7 {
-            return Err(Invalid { reason: TransactionReason::NotYet.number(), failed: None, excess: None });
-        }
         let too_large = |excess: Excess| Invalid {
             reason: TransactionReason::TooLarge.number(),
             failed: None,
-            excess: (engine >= EngineVersion::V9).then_some(excess),
+            excess: Some(excess),
         };
         let mut size = TransactionSize::of(transaction);
-        size.check(self.limits, engine).map_err(too_large)?;
+        size.check(self.limits).map_err(too_large)?;
         for (member, event) in (0..).zip(transaction.members()) {
             self.reached = None;
             self.event(&event, known, reach).map_err(|reason| Invalid {
@@ -314,7 +305,7 @@ impl<'a> Validator<'a> {
             size.add(self.entities.as_slice().len(), self.reached);
         }
         reach.is_cross |= size.uses() > 1 && self.routing.shards > 1 && !self.homes.are_partitioned();
-        size.check(self.limits, engine).map_err(too_large)
+        size.check(self.limits).map_err(too_large)
     }
 }
 

@@ -16,7 +16,7 @@ use assize_wal::{
 };
 use assize_wire::checkpoint::PartHead;
 use assize_wire::peer::{PartItem, ShardNews, former};
-use assize_wire::{EngineVersion, LogId, ReplicaId, ShardId, Slot, StreamTime};
+use assize_wire::{LogId, ReplicaId, ShardId, Slot, StreamTime};
 
 use super::export::Exports;
 use crate::limits::SENDING_IDLE_NS;
@@ -197,7 +197,7 @@ impl Offered {
         let entities = (0..).map(|number| PartItem::Entities { number }).zip(entities);
         let head = (PartItem::Head { records }, Source::Head(Box::new(part.head)));
         let is_ordered = part.runs.as_ref().is_some_and(Snapshot::has_agreed_order);
-        let announces = is_ordered && part.head.logic.engine() >= EngineVersion::V9;
+        let announces = is_ordered && part.head.logic.engine().announces_runs();
         let announcement = announces.then(|| (PartItem::Runs, head.1.clone()));
         Some(young.chain(keys).chain(announcement).chain(entities).chain([head]).collect())
     }

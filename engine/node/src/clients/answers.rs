@@ -8,7 +8,7 @@ use assize_wire::frame::{FrameKind, FrameWriter};
 use assize_wire::message::{Answer, Answers};
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::transaction::Summary;
-use assize_wire::{EngineVersion, Position, ShardId};
+use assize_wire::{Position, ShardId};
 
 use super::Clients;
 use crate::admission::{Run, Turned, write_turned};
@@ -28,7 +28,8 @@ impl Clients {
         out: &mut Outbox,
     ) -> Vec<Wanted<Unfilled>> {
         // That of the slot itself: a client takes it for proof that a deadline has passed there.
-        let (shard, time, is_v8) = (published.shard, published.time, at.engine >= EngineVersion::V8);
+        let shard = published.shard;
+        let time = published.time;
         let mut outcomes = published.outcomes.iter();
         let mut fills = published.duplicate_responses.iter().peekable();
         let mut wanted = Vec::new();
@@ -99,7 +100,7 @@ impl Clients {
                 if answered == 0 {
                     out.truncate(writer.payload_start() - assize_wire::frame::FRAME_HEADER_BYTES);
                 } else {
-                    out[header..header + 16].copy_from_slice(&Answers::header_of(is_v8, answered, time));
+                    out[header..header + 16].copy_from_slice(&Answers::header_of(true, answered, time));
                     writer.finish(out);
                 }
             };

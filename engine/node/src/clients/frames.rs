@@ -286,7 +286,7 @@ impl Clients {
         }
         self.connections.write(id, |out| {
             let writer = FrameWriter::begin(out, FrameKind::Welcome, frame.request);
-            welcome.encode_under(at.engine, at.members.number, out);
+            welcome.encode_with_list(at.members.number, out);
             writer.finish(out);
         });
     }

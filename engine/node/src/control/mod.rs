@@ -53,7 +53,7 @@ use assize_shards::Finding;
 use assize_wal::{Mark, Quarantine, QuarantineKind};
 use assize_wire::canary::{self, Canary};
 use assize_wire::peer::{Chosen, ControlMessage, DocketMessage, Generation, Generations};
-use assize_wire::{Ballot, EngineVersion, ReplicaId, Slot, StreamTime};
+use assize_wire::{Ballot, ReplicaId, Slot, StreamTime};
 
 use catching_up::CatchingUp;
 use checkpoints::Activated;
@@ -226,10 +226,7 @@ impl Control {
                 }
             }
             ToControl::CopiesGone => self.coordinator.handle_slot_gone(),
-            ToControl::TimeWanted => {
-                self.wants_time =
-                    self.logic.engine() >= EngineVersion::V8 && self.docket.tip_time().0 > at.now.wall_ns
-            }
+            ToControl::TimeWanted => self.wants_time = self.docket.tip_time().0 > at.now.wall_ns,
             ToControl::Doubt(quarantine) => self.take_doubt(quarantine, at, out),
             ToControl::WatchRead { slot, core, watch, ballot } => {
                 self.leadership.watch_read(slot, core, watch, ballot, &mut self.docket);
@@ -542,10 +539,7 @@ impl Control {
             controls.clear();
         }
         let (clock, tip, skew_ns) = (StreamTime(wall_ns), self.docket.tip_time(), self.clocks.skew_ns());
-        let time = match self.logic.engine() >= EngineVersion::V6 {
-            true => self.run_on.next(tip, clock, monotonic_ns, skew_ns),
-            false => clock,
-        };
+        let time = self.run_on.next(tip, clock, monotonic_ns, skew_ns);
         let moves_time: bool = self.wants_time && takes_flag && time > tip;
         let flag = match (self.coordinator.wants_flag(), alone) {
             (_, true) => CheckpointAfter::NextSlot,

@@ -51,7 +51,7 @@ impl Change {
             // A list may have been written while this one waited.
             Change::Promise(ballot) => superblock.promised = superblock.promised.max(*ballot),
             Change::List(list) => {
-                raise_lock(&mut superblock.parameters, EngineVersion::V7);
+                raise_lock(&mut superblock.parameters, EngineVersion::OF_LISTS);
                 superblock.adopt(list.clone());
             }
             Change::Lock(version) => raise_lock(&mut superblock.parameters, *version),

@@ -177,6 +177,11 @@ impl Logic {
         self.in_force.engine()
     }
 
+    /// Whether this program speaks the version in force, and does not only replay it.
+    fn is_spoken(&self) -> bool {
+        self.engine() >= self.program.speaks.lowest
+    }
+
     /// Voters that do not speak a version, or are not there to say so; this one is not among them.
     fn lacking(&self, version: EngineVersion) -> Vec<ReplicaId> {
         if canary::armed(Canary::SwitchAlone) {
@@ -206,18 +211,15 @@ impl Logic {
         if self.formed.is_some() {
             return Vec::new();
         }
+        // A domain joins by a switch from no version, once the cluster has left the versions that are only replayed.
         let higher = |wanted: &LogicVersion| {
-            // A domain joins by a switch from no version. Older programs would refuse the checkpoints after that.
-            let may_join: bool = self.in_force.engine() >= EngineVersion::V7;
-            self.in_force.get(wanted.domain).map_or(may_join, |version| version < wanted.version)
+            self.in_force.get(wanted.domain).map_or(self.is_spoken(), |version| version < wanted.version)
         };
         let everywhere = |wanted: &LogicVersion| {
             self.program.has(*wanted) && self.peers.values().all(|has| has.has(*wanted))
         };
-        // Requests wait only for a new cluster's first slot, so that brings the versions of the domains, too.
-        let is_new: bool =
-            self.engine() < self.program.speaks.lowest && self.first_engine() >= EngineVersion::V8;
-        let mut wanted: LogicVersions = if is_new { self.program.first } else { LogicVersions::NONE };
+        // Requests wait only for the engine's switch, so a new cluster's first slot brings its domains' versions, too.
+        let mut wanted = if self.is_spoken() { LogicVersions::NONE } else { self.program.first };
         self.wanted.iter().for_each(|version| wanted.set(version));
         let domains = wanted
             .iter()
@@ -227,13 +229,13 @@ impl Logic {
             .filter(everywhere)
             .map(Control::SwitchLogic);
         match self.engine_to_order() {
-            Some(engine) if !is_new => Vec::from([engine]),
+            Some(engine) if self.is_spoken() => Vec::from([engine]),
             engine => engine.into_iter().chain(domains).take(assize_wire::limits::DOMAINS_MAX).collect(),
         }
     }
 
     /// The next version on the way to this one. None is passed before its indexes are filled (A13), and none reaches
-    /// before version 8 of the engine (A7).
+    /// under a version of the engine that is only replayed (A7).
     fn towards(&self, wanted: LogicVersion) -> Option<LogicVersion> {
         let in_force: Option<u16> = self.in_force.get(wanted.domain);
         let mut on_the_way = self
@@ -242,9 +244,8 @@ impl Logic {
             .range(LogicVersion { version: in_force.unwrap_or(wanted.version), ..wanted }..wanted);
         let next: LogicVersion =
             on_the_way.find(|(_, fills)| **fills).map_or(wanted, |(filling, _)| *filling);
-        let is_spoken: bool =
-            self.engine() >= EngineVersion::V8 || !self.program.reaching.contains_key(&next);
-        (is_spoken && Some(next.version) != in_force).then_some(next)
+        let may_run = self.is_spoken() || !self.program.reaching.contains_key(&next);
+        (may_run && Some(next.version) != in_force).then_some(next)
     }
 
     /// Every entity is in the indexes that this version added.
@@ -321,10 +322,10 @@ mod tests {
     }
 
     fn logic(registered: Vec<LogicVersion>) -> Logic {
-        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::V6, version));
+        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::V9, version));
         Logic::new(
             LogicStart { program: has(registered), wanted },
-            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
+            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V9),
             in_force,
             core::iter::empty(),
         )
@@ -335,11 +336,11 @@ mod tests {
     fn r5_what_was_ordered_before_a_restart_is_not_ordered_again() {
         let order = vec![Control::SwitchLogic(of(2))];
         let found = [slot(1, Vec::new()), slot(2, order.clone()), slot(3, Vec::new())];
-        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::V6, version));
+        let [wanted, in_force] = [2, 1].map(|version| at(EngineVersion::V9, version));
         let start = LogicStart { program: has(vec![of(1), of(2)]), wanted };
         let mut logic = Logic::new(
             start,
-            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
+            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V9),
             in_force,
             found.iter(),
         );
@@ -379,10 +380,10 @@ mod tests {
     fn v6_the_engine_switches_by_order_once_every_voter_has_the_version() {
         let trial = || Program { speaks: Speaks::TRIAL, ..has(vec![of(1)]) };
         let start = LogicStart { program: trial(), wanted: LogicVersions::NONE };
-        let in_force = at(EngineVersion::V6, 1);
+        let in_force = at(EngineVersion::V9, 1);
         let mut logic = Logic::new(
             start,
-            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
+            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V9),
             in_force,
             core::iter::empty(),
         );
@@ -402,24 +403,21 @@ mod tests {
         logic.handle_formed(&slot(4, switch.clone()));
         assert_eq!(logic.handle_chosen(&slot(4, switch)), None);
         assert_eq!((logic.engine(), logic.to_order()), (to, Vec::new()));
-        assert_eq!(logic.order(EngineVersion::V6), Some(SwitchEnd::InForce(to)), "never back");
+        assert_eq!(logic.order(EngineVersion::V9), Some(SwitchEnd::InForce(to)), "never back");
     }
 
-    /// LowestOrdered (V4): a cluster whose data the first release wrote, and whose programs cannot go back to it.
+    /// LowestOrdered (V4): a cluster with data of a version that its programs only replay.
     #[test]
     fn v4_the_first_leader_orders_the_lowest_version_that_its_program_speaks() {
-        let start = LogicStart { program: has(vec![of(1)]), wanted: LogicVersions::NONE };
-        let in_force = [of(1)].into_iter().collect();
-        let mut logic = Logic::new(
-            start,
-            (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6),
-            in_force,
-            core::iter::empty(),
-        );
-        let switch = vec![Control::SwitchLogic(of_engine(EngineVersion::V6))];
-        assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::FIRST, switch.clone()));
-        assert_eq!(logic.handle_chosen(&slot(9, switch)), None);
-        assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::V6, Vec::new()));
+        for old in (5..=8).map(EngineVersion) {
+            let start = LogicStart { program: has(vec![of(1)]), wanted: LogicVersions::NONE };
+            let place = (ReplicaId(0), ReplicaSet::first(3), old);
+            let mut logic = Logic::new(start, place, at(old, 1), core::iter::empty());
+            let switch = vec![Control::SwitchLogic(of_engine(EngineVersion::V9))];
+            assert_eq!((logic.engine(), logic.to_order()), (old, switch.clone()));
+            assert_eq!(logic.handle_chosen(&slot(9, switch)), None);
+            assert_eq!((logic.engine(), logic.to_order()), (EngineVersion::V9, Vec::new()));
+        }
     }
 
     #[test]
@@ -427,7 +425,7 @@ mod tests {
         let rejoining = || {
             let program = has(vec![of(1), of(2)]).beginning_with(at(EngineVersion::NEWEST, 2));
             let start = LogicStart { program, wanted: LogicVersions::NONE };
-            let place = (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V6);
+            let place = (ReplicaId(0), ReplicaSet::first(3), EngineVersion::V9);
             Logic::new(start, place, [of(1)].into_iter().collect(), core::iter::empty())
         };
         let switch = |engine| Control::SwitchLogic(of_engine(engine));
@@ -439,7 +437,7 @@ mod tests {
 
         let mut old = rejoining();
         old.handle_formed(&slot(1, Vec::new()));
-        assert_eq!(old.to_order(), [switch(EngineVersion::V6)]);
+        assert_eq!(old.to_order(), [switch(EngineVersion::V9)]);
     }
 
     /// LackingStops, and never back to a lower version.

@@ -7,7 +7,7 @@ use core::fmt;
 
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations, PeerIdentity, PeerPorts};
-use assize_wire::{ClusterId, CoreId, Hash, Incarnation, ReplicaId, Speaks};
+use assize_wire::{ClusterId, CoreId, EngineVersion, Hash, Incarnation, ReplicaId, Speaks};
 
 use crate::layout::Layout;
 
@@ -21,6 +21,8 @@ pub struct FederationConfig {
     pub layout: Arc<Layout>,
     /// What this replica says of itself.
     pub identity: PeerIdentity,
+    /// The newest version of the engine that this replica's log or checkpoint has switched to (V15).
+    pub logged: EngineVersion,
     /// Raised at every start.
     pub incarnation: Incarnation,
     /// The disks of all replicas, as far as they were met (R3).
@@ -53,7 +55,17 @@ impl FederationConfig {
         };
         let (secret, entropy) = (Secret([0; 32]), [0; 32]);
         let (incarnation, generations) = (Incarnation(0), Generations::default());
-        FederationConfig { core, layout, identity, incarnation, generations, list: None, secret, entropy }
+        FederationConfig {
+            core,
+            layout,
+            identity,
+            logged: EngineVersion::FIRST,
+            incarnation,
+            generations,
+            list: None,
+            secret,
+            entropy,
+        }
     }
 }
 

@@ -13,7 +13,7 @@ use assize_wire::peer::{
     Lane, PeerFrame, PeerHello, PeerIdentity, PeerKind, PeerMessageError, PeerProof, PeerRedirect,
     PeerRefusal, PeerRefused, PeerWelcome,
 };
-use assize_wire::{CoreId, EngineVersion, Incarnation, ReplicaId};
+use assize_wire::{CoreId, Incarnation, ReplicaId};
 
 use super::link::{LinkId, Stage};
 use super::outputs::FederationEvent;
@@ -276,14 +276,7 @@ impl Federation {
         let own = &self.config.identity;
         let (a, b) = (own.replica, peer.replica);
         let refuse = |code, text: String| Err(PeerRefused { code, text });
-        if own.speaks.common(peer.speaks).is_none() {
-            let (here, there) = (own.speaks, peer.speaks);
-            let text = format!(
-                "replica {a} runs a program that speaks {here} of the engine, replica {b} one that speaks {there}: install \
-                 the newer program on the older one's machine"
-            );
-            return refuse(PeerRefusal::OtherVersion, text);
-        }
+        self.judge_versions(peer)?;
         if peer.cluster != own.cluster {
             let (here, there) = (own.cluster, peer.cluster);
             return refuse(
@@ -328,8 +321,7 @@ impl Federation {
                 ),
             );
         }
-        let may_be_listed = own.speaks.highest.min(peer.speaks.highest) >= EngineVersion::V7 && b.0 < u8::MAX;
-        if (b.0 >= own.replicas && !may_be_listed) || b == a {
+        if b.0 == u8::MAX || b == a {
             let what = if a == b { "the same number, " } else { "no number of this cluster, " };
             return refuse(
                 PeerRefusal::BadReplica,
@@ -337,6 +329,30 @@ impl Federation {
             );
         }
         self.judge_disk(b, peer.generation)
+    }
+
+    /// V1, V15: both programs speak the version that is in force.
+    fn judge_versions(&self, peer: &PeerIdentity) -> Result<(), PeerRefused> {
+        let own = &self.config.identity;
+        let lowest = own.speaks.lowest;
+        // A peer names no version below the one that it knows in force. Just after its start it may know too little.
+        let text = if peer.speaks.lowest < lowest && self.config.logged < lowest {
+            format!(
+                "replica {} has a program that needs engine version {lowest} in force, and replica {} an older program \
+                 that may run an older version: go back to the older program and run `assizectl upgrade`, or stop all \
+                 replicas and start all with the new program",
+                own.replica, peer.replica
+            )
+        } else if own.speaks.common(peer.speaks).is_none() {
+            format!(
+                "replica {} runs a program that speaks {} of the engine, replica {} one that speaks {}: install the newer \
+                 program on the older one's machine",
+                own.replica, own.speaks, peer.replica, peer.speaks
+            )
+        } else {
+            return Ok(());
+        };
+        Err(PeerRefused { code: PeerRefusal::OtherVersion, text })
     }
 
     /// Which core of this replica owns a lane.

@@ -7,9 +7,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use assize_wire::EngineVersion;
-use assize_wire::peer::{
-    PeerHello, PeerKind, PeerRefused, PeerWelcome, write_first_refusal, write_peer_frame,
-};
+use assize_wire::peer::{PeerHello, PeerKind, PeerRefused, PeerWelcome, write_peer_frame};
 
 use crate::limits::{LINK_FAREWELL_NS, LINK_HANDSHAKE_NS, LINK_QUIET_NS, LINK_SILENCE_NS};
 
@@ -142,7 +140,7 @@ impl Links {
         entry.link = Some(Link {
             stage,
             proofs: None,
-            version: EngineVersion::V6,
+            version: EngineVersion::OF_GREETINGS,
             order: self.opened,
             out: Vec::new(),
             notes: VecDeque::new(),
@@ -181,14 +179,6 @@ impl Links {
     pub(super) fn write(&mut self, id: LinkId, kind: PeerKind, payload: impl FnOnce(&mut Vec<u8>), now: u64) {
         let Some(link) = self.get(id) else { return };
         write_peer_frame(&mut link.out, kind, payload);
-        link.note_spoke(now);
-        self.list(id);
-    }
-
-    /// Appends a refusal as the first release reads it.
-    pub(super) fn write_first_refusal(&mut self, id: LinkId, refused: &PeerRefused, now: u64) {
-        let Some(link) = self.get(id) else { return };
-        write_first_refusal(&mut link.out, |out| refused.encode(out));
         link.note_spoke(now);
         self.list(id);
     }

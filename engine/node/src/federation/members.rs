@@ -9,10 +9,10 @@
 
 use alloc::vec::Vec;
 
+use assize_wire::ReplicaId;
 use assize_wire::canary::{self, Canary};
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{ControlMessage, Lane, PeerMessage};
-use assize_wire::{EngineVersion, ReplicaId};
 
 use super::{Federation, FederationEvent, LinkId};
 use crate::notices::Loss;
@@ -24,7 +24,6 @@ impl Federation {
             (self.config.identity.replica, core::mem::replace(&mut self.members, list.summary()));
         self.config.list = Some(list);
         self.config.generations.keep(self.members.all);
-        self.raise(EngineVersion::V7, now);
         // A replica that was dropped talks to nobody any more.
         self.places.handle_members(if self.members.all.has(own) {
             self.members.all

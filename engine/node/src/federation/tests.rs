@@ -391,7 +391,7 @@ fn what_is_not_of_the_lane_is_refused() {
         let at = LANES.iter().position(|of| *of == lane).unwrap();
         let wire = net.serving()[at];
         let mut bytes = Vec::new();
-        message.encode(EngineVersion::V6, &mut bytes);
+        message.encode(EngineVersion::NEWEST, &mut bytes);
         net.wires[wire].under_way[1].extend(bytes);
         net.settle();
         let told = net.told(0);
@@ -411,7 +411,7 @@ fn a_peer_without_proof_has_its_message_refused() {
     let (link, (kind, _), _) = greet(&mut net, &hello_of(&simple(1, 3), SHARD));
     assert_eq!(kind, PeerKind::Welcome);
     let mut bytes = Vec::new();
-    copies(1).encode(EngineVersion::V6, &mut bytes);
+    copies(1).encode(EngineVersion::NEWEST, &mut bytes);
     let now = net.now;
     net.federation(0).handle_received(link, &bytes, now);
     net.settle();

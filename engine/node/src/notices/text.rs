@@ -53,9 +53,7 @@ fn of_refused_copy(peer: ReplicaId) -> String {
 
 fn of_damage(shard: ShardId, damage: &Damage) -> String {
     let cure: &str = match damage {
-        Damage::Disk(_) => {
-            "Check the disk. From version 7 on the replica takes a peer's checkpoint over by itself"
-        }
+        Damage::Disk(_) => "Check the disk. The replica takes a peer's checkpoint over by itself",
         _ => "Check the disk and the memory, then rebuild this replica",
     };
     format!("shard {shard} is damaged: {damage}. {cure}")

@@ -178,8 +178,8 @@ impl Repair {
             self.repaired += 1;
             out.notify(Notice::BlockRepaired { location, holds });
         } else {
-            // Before version 7 a segment gets no contents, so a start would read it anyway.
-            self.to_leave.extend((engine >= EngineVersion::V7).then_some(location));
+            // A start reads a segment without contents anyway.
+            self.to_leave.extend(engine.has_contents().then_some(location));
             out.notify(Notice::BadBlock {
                 core: at.id,
                 location,

@@ -255,10 +255,10 @@ impl<T: Copy> Storage<T> {
     /// Appends the contents of finished segments (G20), where that takes no room that is promised.
     pub(crate) fn append_contents(&mut self, engine: EngineVersion, at: &Standing) {
         // An older program would take them for a torn tail (V4).
-        if engine < EngineVersion::V7 {
+        if !engine.has_contents() {
             return;
         }
-        if engine >= EngineVersion::V8 {
+        if engine.encloses_stripes() {
             self.logs_mut().for_each(Log::use_version_8);
         }
         // What a single replica replays was promised its room by an earlier start.

@@ -310,7 +310,7 @@ impl Sweep {
         tasks: &[Task],
     ) -> Result<Option<String>, Halt> {
         let is_carried = !self.job.may_repeat();
-        if is_carried && !tasks.is_empty() && cluster.engine() < EngineVersion::V10 {
+        if is_carried && !tasks.is_empty() && !cluster.engine().carries_sweeps() {
             return Ok(Some(NEEDS_UPGRADE.into()));
         }
         let mut events = Vec::new();

@@ -94,7 +94,7 @@ impl End {
         }
         let mut rest = &self.input[..];
         while let PeerParsed::Whole { frame, bytes } =
-            PeerFrame::parse(rest, usize::MAX, EngineVersion::V7).expect("the stream is whole")
+            PeerFrame::parse(rest, usize::MAX, EngineVersion::NEWEST).expect("the stream is whole")
         {
             match frame.kind {
                 PeerKind::Alive if self.listens => {

@@ -7,7 +7,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::{MessageError, leader_byte, leader_of_byte};
 use crate::limits::{SHARDS_MAX, padded};
-use crate::{ClusterId, EngineVersion, ReplicaId, Slot, StreamTime};
+use crate::{ClusterId, ReplicaId, Slot, StreamTime};
 
 /// `Hello`: which cluster the client means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ struct WelcomeHeader {
     replicas: u8,
     copies: u8,
     durable: u8,
-    /// Bit 0: the program reads the heads of transactions. Bit 1: version 8 is in force.
+    /// Bit 0: the program reads the heads of transactions. Bit 1: it keeps a request whole, and takes carriers.
     abilities: u8,
     shards: U16,
     list: U32,
@@ -101,12 +101,7 @@ impl Welcome {
 
     /// Appends the payload of a replica of this program, with the number of its newest list.
     pub fn encode_with_list(&self, list: u32, out: &mut Vec<u8>) {
-        self.encode_with(list, READS_HEADS, out);
-    }
-
-    /// The same with the version of the engine that is in force.
-    pub fn encode_under(&self, engine: EngineVersion, list: u32, out: &mut Vec<u8>) {
-        self.encode_with(list, READS_HEADS | if engine >= EngineVersion::V8 { KEEPS_ORDER } else { 0 }, out);
+        self.encode_with(list, READS_HEADS | KEEPS_ORDER, out);
     }
 
     /// Whether the sender of this payload keeps a request whole and in order (W8), and takes carriers (K34).

@@ -103,16 +103,6 @@ impl PeerKind {
         PeerKind::News,
     ];
 
-    /// The first version that has it.
-    #[must_use]
-    pub fn since(self) -> EngineVersion {
-        match self {
-            PeerKind::List | PeerKind::Fitness => EngineVersion::V7,
-            PeerKind::RecordWanted | PeerKind::Record | PeerKind::News => EngineVersion::V8,
-            _ => EngineVersion::V6,
-        }
-    }
-
     /// Whether it is part of the greeting, or of what is understood before it is over: these have one layout forever.
     #[must_use]
     pub fn is_greeting(self) -> bool {
@@ -250,12 +240,7 @@ impl PeerFrameHead {
 /// When the payload is longer than its kind's may be: the caller's own broken promise.
 pub fn write_peer_frame(out: &mut Vec<u8>, kind: PeerKind, payload: impl FnOnce(&mut Vec<u8>)) {
     assert!(kind.is_greeting(), "a {kind:?} is a message");
-    write_frame(out, GREETING_VERSION, kind, &[], payload);
-}
-
-/// Appends a refusal as the first release reads it.
-pub fn write_first_refusal(out: &mut Vec<u8>, payload: impl FnOnce(&mut Vec<u8>)) {
-    write_frame(out, EngineVersion::FIRST, PeerKind::Refused, &[], payload);
+    write_frame(out, EngineVersion::OF_GREETINGS, kind, &[], payload);
 }
 
 /// What a message's frame is told of it.
@@ -413,10 +398,8 @@ impl PeerHeader {
         let (version, number) = (EngineVersion(header.version.get()), header.kind.get());
         let kind = PeerKind::ALL.into_iter().find(|kind| *kind as u16 == number);
         let expected = match kind {
-            // What the first release says when it meets this one.
-            Some(PeerKind::Refused) if version == EngineVersion::FIRST => version,
             Some(kind) if !kind.is_greeting() => spoken,
-            _ => GREETING_VERSION,
+            _ => EngineVersion::OF_GREETINGS,
         };
         if version != expected {
             return Err(PeerFrameError::BadVersion { found: version.0 });
@@ -441,9 +424,6 @@ impl PeerHeader {
         Ok(Some((Header { version, kind, lengths, checksum: header.checksum.get() }, rest)))
     }
 }
-
-/// What greetings are written in, forever, whatever both sides speak (V1).
-const GREETING_VERSION: EngineVersion = EngineVersion(6);
 
 /// Bytes of a frame before its payload.
 pub const PEER_FRAME_HEADER_BYTES: usize = size_of::<PeerHeader>();

@@ -125,12 +125,12 @@ impl Generations {
         *self = self.iter().filter(|(id, _)| replicas.has(*id)).collect();
     }
 
-    /// Those of the first five ids, as version 6 tells them.
+    /// Those of the first five ids, which have fixed places in a message.
     pub(super) fn to_raw(self) -> [u64; REPLICAS_MAX] {
         core::array::from_fn(|id| self.of(ReplicaId(id as u8)).0)
     }
 
-    /// As version 6 told them.
+    /// From those fixed places.
     pub(super) fn from_raw(raw: [u64; REPLICAS_MAX]) -> Generations {
         (0..).map(ReplicaId).zip(raw.map(Generation)).collect()
     }

@@ -2,19 +2,14 @@
 //! what checkpoints came to, on a shard's lane stripes and copies.
 
 use alloc::vec::Vec;
-use core::mem::MaybeUninit;
-
-use rkyv::rancor::{Panic, Strategy};
-use rkyv::ser::Serializer;
-use rkyv::ser::allocator::SubAllocator;
 
 use super::checkpoint::{CheckpointRecord, CheckpointTold};
 use super::frame::{Said, write_message_frame};
 use super::{
     Datum, DocketMessage, Fitness, Generations, Meeting, PeerFrame, PeerKind, PeerMessageError, RecordCopy,
-    ShardNews, trial, v6, v7, v8, v9,
+    ShardNews, archive,
 };
-use crate::limits::{PEER_PART_BYTES_MAX, PEER_SLOTS_MAX, STRIPE_BYTES_MAX};
+use crate::limits::{PEER_PART_BYTES_MAX, STRIPE_BYTES_MAX};
 use crate::manifest::ChosenList;
 use crate::{EngineVersion, Hash, Slot};
 
@@ -47,7 +42,7 @@ pub enum ControlMessage {
     ShortOfRoom,
     /// Our number, as my disk has it.
     Meeting(Meeting),
-    /// The newest list that I know (M5). From version 7 on, as are the following.
+    /// The newest list that I know (M5).
     List(ChosenList),
     /// I lead, and want to change the list: how do you stand?
     FitnessWanted,
@@ -110,7 +105,7 @@ pub enum ShardMessage<B> {
     },
     /// The record that was asked for.
     Part(CheckpointRecord<B>),
-    /// Send me your record that has this. From version 8 on, as are the following.
+    /// Send me your record that has this.
     RecordWanted(Datum),
     /// The answer.
     Record(RecordCopy<B>),
@@ -204,14 +199,7 @@ impl<'a> PeerMessage<'a> {
         let (kind, tail) = (self.kind(), self.tail());
         let most = tail_bytes_max(kind);
         assert!(tail.len() <= most, "{} bytes of a {kind:?}; it has {most} at most", tail.len());
-        let parts = v7::Parts::of(self);
-        write_message_frame(out, Said { version, kind, tail }, |out| match version {
-            EngineVersion::V7 => archive(&v7::Message::of(self, &parts), out),
-            EngineVersion::V8 => archive(&v8::Message::of(self, &parts), out),
-            EngineVersion::V9 | EngineVersion::V10 => archive(&v9::Message::of(self, &parts), out),
-            EngineVersion::TRIAL => archive(&trial::Message::of(v9::Message::of(self, &parts)), out),
-            _ => archive(&v6::Message::of(self, &parts.as_before), out),
-        });
+        write_message_frame(out, Said { version, kind, tail }, |out| archive::write(self, version, out));
     }
 
     /// Reads what a frame carries.
@@ -223,17 +211,8 @@ impl<'a> PeerMessage<'a> {
         if kind.is_greeting() {
             return Err(PeerMessageError::NotAMessage { kind });
         }
-        let read = |archive: &[u8]| {
-            let message = match version {
-                EngineVersion::V7 => v7::access(archive).map(|message| message.read(tail)),
-                EngineVersion::V8 => v8::access(archive).map(|message| message.read(tail)),
-                EngineVersion::V9 | EngineVersion::V10 => {
-                    v9::access(archive).map(|message| message.read(tail))
-                }
-                EngineVersion::TRIAL => trial::access(archive).map(|message| message.read(tail)),
-                _ => v6::access(archive).map(|message| message.read(tail)),
-            };
-            message.ok_or(PeerMessageError::NotAnArchive { kind })?
+        let read = |bytes: &[u8]| {
+            archive::read(bytes, version, tail).ok_or(PeerMessageError::NotAnArchive { kind })?
         };
         // Receive buffers and frames begin at multiples of 16, as archives must. One that does not is moved there.
         let message = match payload.as_ptr().align_offset(ARCHIVE_ALIGN) {
@@ -251,19 +230,6 @@ impl<'a> PeerMessage<'a> {
     }
 }
 
-/// Appends a value as the archive that a frame carries.
-fn archive<'s, T>(value: &T, out: &mut Vec<u8>)
-where
-    T: for<'w> rkyv::Serialize<Strategy<Archiver<'w>, Panic>>,
-{
-    // For which variant each entry of a list is: a few bytes each.
-    let mut scratch = [MaybeUninit::uninit(); SCRATCH_BYTES];
-    let mut serializer = Serializer::new(out, SubAllocator::new(&mut scratch), ());
-    let _ = rkyv::api::serialize_using::<_, Panic>(value, &mut serializer);
-}
-
-type Archiver<'w> = Serializer<&'w mut Vec<u8>, SubAllocator<'w>, ()>;
-
 /// The longest tail of a frame of this kind.
 pub(super) fn tail_bytes_max(kind: PeerKind) -> usize {
     match kind {
@@ -272,8 +238,6 @@ pub(super) fn tail_bytes_max(kind: PeerKind) -> usize {
         _ => 0,
     }
 }
-
-const SCRATCH_BYTES: usize = 8 * PEER_SLOTS_MAX;
 
 /// Archives begin at multiples of this.
 const ARCHIVE_ALIGN: usize = 16;

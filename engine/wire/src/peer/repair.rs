@@ -1,4 +1,4 @@
-//! What shards tell each other from version 8 on: copies of damaged records, and how they get on.
+//! What shards tell each other beside stripes and copies: copies of damaged records, and how they get on.
 
 use crate::Slot;
 

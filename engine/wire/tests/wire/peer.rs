@@ -9,18 +9,18 @@ use assize_wire::limits::{
 };
 use assize_wire::manifest::{Manifest, Ordered, StripeRef};
 use assize_wire::peer::{
-    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, ControlMessage, DocketMessage, Fitness,
+    CheckpointOffer, CheckpointRecord, CheckpointTold, Chosen, ControlMessage, Datum, DocketMessage, Fitness,
     Generation, Generations, Lane, Meeting, PEER_FRAME_HEADER_BYTES, PartItem, PeerFrame, PeerFrameError,
     PeerFrameHead, PeerHello, PeerIdentity, PeerKind, PeerMessage, PeerMessageError, PeerParsed, PeerPorts,
-    PeerProof, PeerRedirect, PeerRefusal, PeerRefused, PeerWelcome, Promised, ShardMessage, Unfit,
-    write_first_refusal, write_peer_frame,
+    PeerProof, PeerRedirect, PeerRefusal, PeerRefused, PeerWelcome, Promised, RecordCopy, ShardMessage,
+    ShardNews, Unfit, write_peer_frame,
 };
 use assize_wire::{
     Ballot, ClusterId, CoreId, DomainId, EngineVersion, Hash, Incarnation, LogicVersion, ReplicaId, ShardId,
     Slot, Speaks, StreamTime, StripeId,
 };
 
-const THIS: EngineVersion = EngineVersion::V6;
+const THIS: EngineVersion = EngineVersion::V9;
 
 fn parse(bytes: &[u8]) -> Result<PeerParsed<'_>, PeerFrameError> {
     PeerFrame::parse(bytes, PEER_PAYLOAD_BYTES_MAX, THIS)
@@ -313,10 +313,14 @@ fn a_flipped_archive_is_refused_or_is_another_message() {
 
 /// V2: what was released is never said otherwise. A change of these bytes needs a new version.
 #[test]
-fn v2_the_messages_of_version_6_are_frozen() {
+fn v2_the_messages_of_version_9_are_frozen() {
     let mut said = Vec::new();
-    messages().iter().for_each(|message| message.encode(EngineVersion(6), &mut said));
-    assert_eq!(Hash::of(&said).to_string(), "057dce9811fe5cc4");
+    for message in messages().into_iter().chain(messages_of_lists()).chain(messages_of_repairs()) {
+        let at = said.len();
+        message.encode(EngineVersion::V9, &mut said);
+        assert_eq!(PeerMessage::parse(&whole(&said[at..])), Ok(message));
+    }
+    assert_eq!(Hash::of(&said).to_string(), "3eb33bb11068e46f", "as dc2637bb writes them");
     let mut greeting = Vec::new();
     for (kind, payload, _) in handshake() {
         write_peer_frame(&mut greeting, kind, |out| out.extend_from_slice(&payload));
@@ -324,9 +328,7 @@ fn v2_the_messages_of_version_6_are_frozen() {
     assert_eq!(Hash::of(&greeting).to_string(), "ecfe3704b34ab01c");
 }
 
-/// V2: a version that a release has is frozen from then on. Until then this notices a change that nobody meant.
-#[test]
-fn v2_version_7_says_all_that_version_6_does_and_the_list() {
+fn messages_of_lists() -> [PeerMessage<'static>; 4] {
     let fitness = Fitness {
         list: 3,
         unfit: Some(Unfit::Clock),
@@ -336,20 +338,31 @@ fn v2_version_7_says_all_that_version_6_does_and_the_list() {
         memory: 1 << 34,
         clock_ns: 77,
     };
-    let of_lists = [
+    let mut generations = Generations::default();
+    for replica in [1, 5, 200] {
+        generations.learn(ReplicaId(replica), Generation::first(u64::from(replica) << 32));
+    }
+    [
         ControlMessage::List(crate::members::chosen()),
         ControlMessage::FitnessWanted,
         ControlMessage::Fitness(fitness),
-    ];
-    let mut said = Vec::new();
-    for message in messages().into_iter().chain(of_lists.map(PeerMessage::Control)) {
-        let at = said.len();
-        message.encode(EngineVersion::V7, &mut said);
-        let read = PeerFrame::parse(&said[at..], PEER_PAYLOAD_BYTES_MAX, EngineVersion::V7);
-        let Ok(PeerParsed::Whole { frame, .. }) = read else { panic!("{read:?}") };
-        assert_eq!(PeerMessage::parse(&frame), Ok(message));
-    }
-    assert_eq!(Hash::of(&said).to_string(), "7217d19135362be2");
+        ControlMessage::Docket { clock_ns: 7, generations, message: DocketMessage::Fetch { from: Slot(4) } },
+    ]
+    .map(PeerMessage::Control)
+}
+
+fn messages_of_repairs() -> [PeerMessage<'static>; 7] {
+    let bytes = &[5; 9][..];
+    [
+        ShardMessage::RecordWanted(Datum::Key(7)),
+        ShardMessage::RecordWanted(Datum::Outcomes(Slot(8))),
+        ShardMessage::Record(RecordCopy { of: Datum::Outcomes(Slot(8)), is_guess: true, bytes }),
+        ShardMessage::News(ShardNews::Working),
+        ShardMessage::News(ShardNews::StripeEvents(300)),
+        ShardMessage::News(ShardNews::Sent { done: 11, total: 12 }),
+        ShardMessage::Part(CheckpointRecord { slot: Slot(8), index: 2, item: PartItem::Runs, bytes }),
+    ]
+    .map(PeerMessage::Shard)
 }
 
 /// V1, V2: each version reads its own messages alone.
@@ -362,24 +375,8 @@ fn v2_a_connection_has_one_version() {
         let read = PeerFrame::parse(&bytes, PEER_PAYLOAD_BYTES_MAX, EngineVersion::TRIAL);
         let Ok(PeerParsed::Whole { frame, .. }) = read else { panic!("{read:?}") };
         assert_eq!(PeerMessage::parse(&frame), Ok(message));
-        assert!(PeerMessage::parse(&PeerFrame { version: EngineVersion::V7, ..frame }).is_err());
+        assert!(PeerMessage::parse(&PeerFrame { version: THIS, ..frame }).is_err());
     }
-}
-
-/// What a replica of the first release says when it meets this program is read, and it reads what it is told.
-#[test]
-fn v1_the_first_release_is_understood_as_far_as_a_refusal_goes() {
-    let refused = PeerRefused { code: PeerRefusal::OtherVersion, text: "install the newer one".into() };
-    let mut bytes = Vec::new();
-    write_first_refusal(&mut bytes, |out| refused.encode(out));
-    let frame = whole(&bytes);
-    assert_eq!((frame.kind, PeerRefused::parse(frame.payload)), (PeerKind::Refused, Ok(refused)));
-    // As commit ce10057 writes it.
-    assert_eq!((&bytes[..8], &bytes[16..32]), (&b"ASZP\x05\x00\x04\x00"[..], &[0; 16][..]));
-    let mut hello = Vec::new();
-    write_peer_frame(&mut hello, PeerKind::Hello, |_| {});
-    hello[4] = 5;
-    assert_eq!(parse(&hello), Err(PeerFrameError::BadVersion { found: 5 }));
 }
 
 /// What is received where it is to stay is the same frame.

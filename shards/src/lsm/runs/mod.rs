@@ -52,6 +52,7 @@ mod writer;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use assize_wire::EngineVersion;
 use assize_wire::checkpoint::SumDigest;
 
 pub use history::NewFilter;
@@ -92,7 +93,7 @@ impl Runs {
     pub(crate) fn new(order: Order, grain: Grain) -> Runs {
         Runs {
             list: RunList::new(Snapshot::empty(order, grain.range_pages)),
-            new: NewRuns { grain, last_id: 0, is_for_version_9: true },
+            new: NewRuns { grain, last_id: 0, engine: EngineVersion::FIRST },
             changes: Changes::new(order),
             history: History::default(),
             ordered: OrderedRuns::of_unknown_order(&grain),
@@ -261,8 +262,8 @@ impl Runs {
     }
 
     /// For a peer's checkpoint. It has so many rows at most, which rise in so many stretches (G42).
-    pub(crate) fn begin_part(&mut self, rows_max: u64, stretches: u16, is_for_version_9: bool) -> PartRuns {
-        let new = NewRuns { is_for_version_9, ..self.new };
+    pub(crate) fn begin_part(&mut self, rows_max: u64, stretches: u16, engine: EngineVersion) -> PartRuns {
+        let new = NewRuns { engine, ..self.new };
         // Both write to one log, so their ids must differ.
         self.new.last_id += u64::from(stretches);
         PartRuns::new(self.now().order, new, rows_max, stretches)

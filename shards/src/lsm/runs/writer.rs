@@ -4,6 +4,8 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use assize_wire::EngineVersion;
+
 use super::filter::Filter;
 use super::page_tags::TagBits;
 use super::prints::Prints;
@@ -20,6 +22,7 @@ use crate::pieces;
 pub(super) struct Writer {
     pub(super) run: Run,
     of_merge: bool,
+    is_history: bool,
     page_rows: u32,
     /// Of the last row.
     last_hash: u64,
@@ -45,35 +48,44 @@ pub(crate) struct NewRuns {
     pub(crate) grain: Grain,
     /// The next run gets the id above this one.
     pub(crate) last_id: u64,
-    /// Whether a program of engine version 9 must be able to read them (G45).
-    pub(crate) is_for_version_9: bool,
+    /// A program of this version must be able to read them (G45).
+    pub(crate) engine: EngineVersion,
 }
 
 impl NewRuns {
     /// A run of changes, whose filter is made for so many rows.
     pub(super) fn begin(&mut self, rows: u64, of_merge: bool) -> Writer {
-        let form = if self.is_for_version_9 { Shape::CHANGES_OF_VERSION_9 } else { Shape::CHANGES };
+        let form = match (self.engine.tags_pages(), self.engine.lists_pages_once()) {
+            (false, _) => Shape::PLAIN,
+            (true, false) => Shape::CHANGES_OF_VERSION_9,
+            (true, true) => Shape::CHANGES,
+        };
         let mut writer = self.begin_empty(form, of_merge);
         writer.run.filter = Filter::for_rows(rows);
-        writer.run.tag_bits = TagBits::zeroed();
+        if writer.run.shape.is_tagged() {
+            writer.run.tag_bits = TagBits::zeroed();
+        }
         writer
     }
 
     /// A run of history, of so many rows.
     pub(super) fn begin_history(&mut self, rows: u64, of_merge: bool) -> Writer {
         assert!(rows > 0, "G24: a run of history has rows");
-        let form = if self.is_for_version_9 { Shape::PLAIN } else { Shape::HISTORY };
+        let form = if self.engine.lists_pages_once() { Shape::HISTORY } else { Shape::PLAIN };
         let mut writer = self.begin_empty(form, of_merge);
+        writer.is_history = true;
         writer.run.prints = Prints::for_rows(rows as usize);
         writer
     }
 
     fn begin_empty(&mut self, form: u32, of_merge: bool) -> Writer {
         self.last_id += 1;
-        let shape = Shape { record_pages: self.grain.record_pages, form, ..Shape::default() };
+        let pages_max = if self.engine.tags_pages() { u32::MAX } else { Grain::SMALL_RECORD_PAGES };
+        let shape = Shape { record_pages: self.grain.record_pages.min(pages_max), form, ..Shape::default() };
         Writer {
             run: Run { id: self.last_id, shape, ..Run::default() },
             of_merge,
+            is_history: false,
             page_rows: self.grain.page_rows,
             last_hash: 0,
             record: Vec::new(),
@@ -119,13 +131,13 @@ impl Writer {
         }
         self.record.extend_from_slice(row.0);
         self.rows += 1;
-        match self.run.page_list.tags.last_mut() {
-            Some(bits) => {
+        if self.is_history {
+            self.run.prints.push(hash);
+        } else {
+            self.run.filter.add(hash);
+            if let Some(bits) = self.run.page_list.tags.last_mut() {
                 *bits |= self.run.tag_bits.assign(&row.name());
-                self.run.filter.add(hash);
             }
-            // Only history is written without tags.
-            None => self.run.prints.push(hash),
         }
         self.run.shape.rows += 1;
         self.run.shape.row_bytes += row.0.len() as u64;
@@ -177,7 +189,7 @@ impl Writer {
         if self.rows > 0 {
             self.end_page();
         }
-        if !self.run.shape.is_tagged() {
+        if self.is_history {
             self.run.prints.finish();
         }
         self.run.filter.finish();

@@ -33,7 +33,7 @@ pub(super) struct Author {
     answered: u64,
     /// Those for which the log had no room.
     unstored: u64,
-    /// A new cluster begins with version 6 if a rejoined replica leads it first, since that disk names no other.
+    /// A new cluster begins with version 9 if a rejoined replica leads it first, since that disk names no other.
     began_older: bool,
 }
 
@@ -85,7 +85,7 @@ impl Author {
 
     /// Hears how publishes have ended.
     pub(super) fn take(&mut self, replicas: &mut [Replica], model: &Model) {
-        self.began_older |= model.engine == EngineVersion::V6.0;
+        self.began_older |= model.engine == EngineVersion::V9.0;
         for (at, replica) in replicas.iter_mut().enumerate().filter(|(_, it)| !it.modules.is_publishing()) {
             let Some(Asked { wanted, after }) = self.open.remove(&at) else { continue };
             let ended = replica.modules.poll_end().unwrap_or(Err(Refusal::NotLeading));

@@ -74,6 +74,8 @@ pub struct FaultHabits {
     pub trial_percent: u64,
     /// One in so many, an operator orders it.
     pub order_one_in: u64,
+    /// One in so many, a cluster of older programs stops, and starts with this one (V14).
+    pub one_stop_one_in: u64,
 }
 
 impl FaultHabits {
@@ -100,6 +102,7 @@ impl FaultHabits {
         purge_one_in: 0,
         trial_percent: 0,
         order_one_in: 0,
+        one_stop_one_in: 0,
     };
 }
 
@@ -123,6 +126,8 @@ pub(super) struct Faults {
     pub(super) downs: u64,
     /// The step at which a single replica goes down once more.
     pub(super) crashes_again_at: Option<u64>,
+    /// So many more replicas go down while the cluster switches from older data.
+    pub(super) kills_in_switch: u64,
     pub(super) partitions: u64,
     pub(super) lost_disks: u64,
 }
@@ -148,6 +153,7 @@ impl Faults {
             keep_down: false,
             downs: 0,
             crashes_again_at: None,
+            kills_in_switch: 0,
             partitions: 0,
             lost_disks: 0,
         }
@@ -160,6 +166,11 @@ impl Faults {
     pub(super) fn restart_later(&mut self, at: usize, now: u64) {
         let down = self.random.below(self.habits.down_ns);
         self.restarts.push((now + down, at));
+    }
+
+    /// It stays down until then, or until all is calm.
+    pub(super) fn put_off_restart(&mut self, at: usize, until: u64) {
+        self.restarts.iter_mut().filter(|(_, replica)| *replica == at).for_each(|(due, _)| *due = until);
     }
 
     pub(super) fn comes(&mut self, one_in: u64) -> bool {
@@ -232,6 +243,8 @@ impl ClusterWorld {
             self.cluster.replicas.iter_mut().for_each(Replica::purge);
         }
         self.perhaps_order();
+        self.perhaps_stop_once();
+        self.perhaps_kill_in_switch();
         self.perhaps_change_list();
     }
 
@@ -355,7 +368,7 @@ impl ClusterWorld {
         }
     }
 
-    fn any(&mut self) -> usize {
+    pub(super) fn any(&mut self) -> usize {
         self.faults.random.below(self.cluster.replicas.len() as u64) as usize
     }
 

@@ -474,6 +474,8 @@ impl ClusterWorld {
     #[must_use]
     pub fn timers_taken_over(seed: u64, lock: EngineVersion) -> ClusterWorld {
         let shape = Shape { has_timers: true, checkpoint_bytes: 60 << 10, lock, ..old_shape() };
+        // A replica that returns after the switch from older data may be sent such a checkpoint.
+        let shape = if lock.announces_runs() { shape } else { shape.with_older_program(lock) };
         let mut options = ClusterOptions::calm(3, shape);
         options.senders = false;
         let mut world = ClusterWorld::format(&options, seed);
@@ -494,7 +496,7 @@ impl ClusterWorld {
         world.start(rebuilt);
         world.wait("it has a copy", |world| world.cluster.replicas[rebuilt].seen.taken_over > 0);
         let has_runs = world.cluster.replicas[rebuilt].starts_from_runs();
-        hold!("healing", has_runs == (lock >= EngineVersion::V9), "G42: under {lock:?}, runs: {has_runs}");
+        hold!("healing", has_runs == lock.announces_runs(), "G42: under {lock:?}, runs: {has_runs}");
         world.wait("it is rebuilt", |world| world.cluster.replicas[rebuilt].is_ready());
         let [known, all] = [rebuilt, leader].map(|at| world.cluster.replicas[at].timers());
         hold!("healing", known == all && all > 40, "G40: it knows {known} of {all} timers");

@@ -3,7 +3,7 @@
 use assize_node::{ListChange, LogIds, ParameterChange};
 use assize_wire::manifest::ChosenList;
 use assize_wire::members::Address;
-use assize_wire::{CoreId, EngineVersion, ReplicaId};
+use assize_wire::{CoreId, ReplicaId};
 
 use super::members::MemberHabits;
 use super::options::ClusterOptions;
@@ -218,7 +218,7 @@ impl ClusterWorld {
     }
 
     fn alone_of(shape: Shape, seed: u64) -> ClusterWorld {
-        let shape = Shape { changes_members: true, lock: EngineVersion::V7, ..shape };
+        let shape = Shape { changes_members: true, ..shape };
         let members =
             MemberHabits { order_one_in: 0, set_percent: 0, wrong_clock_percent: 0, fragile: 0, wrong: None };
         let options = ClusterOptions {

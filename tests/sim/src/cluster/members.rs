@@ -14,7 +14,7 @@ use assize_shards::Rehearsal;
 use assize_wal::memory::Random;
 use assize_wire::members::{Address, Member, Parameters, Wish};
 use assize_wire::peer::Generation;
-use assize_wire::{EngineVersion, List, ReplicaId, ReplicaSet, Slot, StreamTime};
+use assize_wire::{List, ReplicaId, ReplicaSet, Slot, StreamTime};
 
 use super::faults::DAY_NS;
 use super::options::{ClusterOptions, IDS_MAX, REPLICAS_MAX};
@@ -174,12 +174,6 @@ impl ClusterWorld {
         };
         if self.list().is_some_and(waits) && self.faults.random.below(8) > 0 {
             return;
-        }
-        if self.checkers.model.engine < EngineVersion::V7.0 && self.faults.random.below(4) > 0 {
-            let leader = self.cluster.leader();
-            return leader
-                .into_iter()
-                .for_each(|at| self.cluster.replicas[at].order_version(EngineVersion::V7));
         }
         let change = match self.faults.random.below(100) < habits.set_percent {
             true => Some(self.draw_parameters()),

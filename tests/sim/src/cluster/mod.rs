@@ -24,6 +24,7 @@
 //! | `single.rs` | a cluster of one, and what a test does to it by hand |
 //! | `liveness.rs` | how long anything may take once all is calm, and who is excused |
 //! | `timer_cases.rs` | a timer that stays due |
+//! | `old_data.rs` | a cluster of older programs that stops once, and starts with this one |
 //! | `options.rs` | what a seed draws |
 //! | `scenario.rs` | a run from its beginning to its end |
 //! | `runner.rs` | one seed, and what became of it |
@@ -43,6 +44,7 @@ mod liveness;
 mod member_cases;
 pub mod members;
 mod network;
+mod old_data;
 pub mod options;
 mod peers;
 pub mod runner;

@@ -249,7 +249,7 @@ impl ClusterOptions {
         let election = ElectionTimes { timeout_ns: 40_000_000, heartbeat_ns: 7_000_000 };
         (self.mix.act_one_in, self.network.slow_one_in) =
             (self.mix.act_one_in * 3, self.network.slow_one_in * 5);
-        let lock = if random.below(4) == 0 { EngineVersion::V6 } else { EngineVersion::NEWEST };
+        let lock = if random.below(4) == 0 { EngineVersion::V9 } else { EngineVersion::NEWEST };
         let (keys, entities) = [(10_000, 1000), (10_000, 1000), (40, 3)][random.below(3) as usize];
         for shape in &mut self.shapes {
             (shape.changes_members, shape.lock, shape.replicas) = (true, lock, self.replicas);
@@ -371,6 +371,7 @@ fn draw_faults(options: &mut ClusterOptions, random: &mut Random) {
         purge_one_in: 0,
         trial_percent: 0,
         order_one_in: 0,
+        one_stop_one_in: 0,
     };
     options.of_replica.in_recovery_percent = some(random, [0, 0, 20, 40]);
     if random.below(8) == 0 {

@@ -28,6 +28,8 @@ pub enum Kind {
     Rejoin,
     /// The same with checkpoints.
     RejoinCheckpoints,
+    /// A cluster of older programs that stops once, and is killed while it switches.
+    OldData,
     /// The swarm with an operator who changes the members and the parameters.
     Members,
     /// The same, with transactions and timers.
@@ -60,7 +62,7 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, as they are named on the command line.
-    pub const NAMED: [(Kind, &str); 21] = [
+    pub const NAMED: [(Kind, &str); 22] = [
         (Kind::Swarm, "cluster"),
         (Kind::Load, "cluster-load"),
         (Kind::Checkpoints, "cluster-checkpoints"),
@@ -68,6 +70,7 @@ impl Kind {
         (Kind::Spoiled, "cluster-spoiled"),
         (Kind::Rejoin, "cluster-rejoin"),
         (Kind::RejoinCheckpoints, "cluster-rejoin-checkpoints"),
+        (Kind::OldData, "cluster-old-data"),
         (Kind::Members, "cluster-members"),
         (Kind::Transactions, "cluster-transactions"),
         (Kind::Memory, "cluster-memory"),

@@ -22,6 +22,10 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if kind == Kind::Sweeps {
         return with_sweeps(seed);
     }
+    if kind == Kind::OldData {
+        let kind = [Kind::Checkpoints, Kind::Swarm, Kind::RejoinCheckpoints][seed as usize % 3];
+        return options(seed, kind).with_old_data(&mut Random(seed ^ 0x01d0_da7a));
+    }
     if kind == Kind::Flood {
         let kind = [Kind::Reach, Kind::Reach, Kind::Reach, Kind::Swarm, Kind::Memory][seed as usize % 5];
         return options(seed, kind).with_floods(&mut Random(seed ^ 0x00f1_00d0));

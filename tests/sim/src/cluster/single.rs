@@ -27,8 +27,7 @@ pub(super) fn options(seed: u64, kind: Kind) -> Option<ClusterOptions> {
             // A slot that needs the disk to make room waits while that is full, and here it would stay full.
             (options.faults.segments_left, options.shape.segments_max) = (None, 1000);
             options.shape.draws_budget = true;
-            // Under version 6 only keys leave the memory.
-            options.shape.lock = if random.below(8) == 0 { EngineVersion::V6 } else { EngineVersion::NEWEST };
+            options.shape.lock = if random.below(8) == 0 { EngineVersion::V9 } else { EngineVersion::NEWEST };
             options.mix = options.mix.beyond_memory(&mut random);
             options.faults.misread_one_in = if seed % 8 == 6 { 6 } else { 0 };
         }

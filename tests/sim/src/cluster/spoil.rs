@@ -32,7 +32,7 @@ pub(super) fn spoil_parts(bytes: &[u8], random: &mut Random) -> Vec<u8> {
 /// In whichever version the connection has.
 fn parse(bytes: &[u8]) -> PeerParsed<'_> {
     let of = |version| PeerFrame::parse(bytes, PEER_PAYLOAD_BYTES_MAX, version);
-    let mut versions = (EngineVersion::V6.0..=EngineVersion::TRIAL.0).map(EngineVersion);
+    let mut versions = (EngineVersion::FIRST.0..=EngineVersion::TRIAL.0).map(EngineVersion);
     versions.find_map(|version| of(version).ok()).expect("a replica sends frames")
 }
 

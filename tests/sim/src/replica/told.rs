@@ -173,6 +173,11 @@ impl Replica {
             // One of the two has missed a list.
             PeerNotice::Refused(RefusedPeer { refused, .. })
                 if refused.code == PeerRefusal::BadReplica && self.shape.changes_members => {}
+            PeerNotice::Refused(RefusedPeer { refused, .. })
+                if refused.text.contains("assizectl upgrade") =>
+            {
+                self.seen.older_refused += 1;
+            }
             PeerNotice::Refused(refused) => panic!("a peer is refused: {refused:?}"),
             PeerNotice::BadEvent { peer, shard } => panic!("replica {peer} sent no event of shard {shard}"),
             PeerNotice::BadStripe { peer, shard } => panic!("replica {peer} sent no stripe of shard {shard}"),

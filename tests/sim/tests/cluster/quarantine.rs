@@ -89,19 +89,18 @@ fn c5_who_has_lost_a_bit_of_a_response_tells_nobody() {
     assert!(!all_seeds() || found.into_inner() > 0, "nobody was found out");
 }
 
-/// Under version 6 the superblock says it with a kind that the released programs read.
 #[test]
 fn w6_no_checkpoint_counts_with_a_damaged_answer_while_the_third_replica_is_down() {
-    let mut by_its_check = [0, 0];
+    let mut by_its_check = 0;
     each_counted_seed("w6_no_checkpoint_counts", 0..6, |seed| {
-        let (world, version) = (ClusterWorld::damaged_beside_one_peer(seed), (seed % 2) as usize);
+        let world = ClusterWorld::damaged_beside_one_peer(seed);
         let kind = world.cluster.replicas[0].quarantined.expect("it is found out").kind;
         if kind != QuarantineKind::Outcomes {
-            assert_eq!(kind, [QuarantineKind::State, QuarantineKind::Damage][version]);
-            by_its_check[version] += 1;
+            assert_eq!(kind, QuarantineKind::Damage);
+            by_its_check += 1;
         }
     });
-    assert!(!all_seeds() || !by_its_check.contains(&0), "{by_its_check:?}");
+    assert!(!all_seeds() || by_its_check > 0, "no check found it");
 }
 
 /// FailureDomainsCompared: two replicas of one failure domain are wrong in the same way. They count as one, so nothing

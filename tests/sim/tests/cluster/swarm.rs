@@ -57,6 +57,13 @@ fn with_lost_disks_nothing_is_found_broken() {
     until_enough(0..90, both, |met, share| met.lost_disks * share > 50 && met.rejoined * share > 30);
 }
 
+/// V9, V14, LowestOrdered: older programs stop once. This one switches, whatever else goes wrong, and admits nothing
+/// before that.
+#[test]
+fn v14_older_data_is_switched_whatever_else_goes_wrong() {
+    run(Kind::OldData, 0..20, |met, share| met.events * share > 500 && met.downs * share > 60);
+}
+
 /// M1 to M19, V10 to V12: the members and the parameters change, whatever else goes wrong. In the end every wish is
 /// fulfilled.
 #[test]

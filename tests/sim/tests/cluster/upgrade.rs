@@ -1,5 +1,6 @@
-//! A running cluster switches to another version of its domain's logic (P12, R5), and of the engine (V1 to V8).
+//! A running cluster switches to another version of its domain's logic (P12, R5), and of the engine (V1 to V8, V14, V15).
 
+use assize_node::agreed::lock_of;
 use assize_sim::bank::{NEXT_VERSION, VERSION};
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::cluster::options::ClusterOptions;
@@ -7,6 +8,9 @@ use assize_sim::disk::Down;
 use assize_sim::seeds::each_seed;
 use assize_sim::shape::Shape;
 use assize_wire::{EngineVersion, Speaks};
+
+/// The program of 0.4.0.
+const RELEASE_BEFORE: Speaks = Speaks { lowest: EngineVersion::V6, highest: EngineVersion::V9 };
 
 /// SwitchOrdered, SwitchChosen: one after the other replicas get the next program, and nothing is switched before the
 /// last of them has it. The checkers compare every outcome with the model, which switches at the same slot.
@@ -67,12 +71,10 @@ fn v6_the_engine_goes_to_its_next_version_by_order() {
                 install(&mut world, at, speaks);
                 world.run(200);
             }
-            assert_eq!(world.checkers.model.engine, EngineVersion::V6.0, "nobody has ordered it");
+            assert_eq!(world.checkers.model.engine, EngineVersion::V9.0, "nobody has ordered it");
         }
         order(&mut world);
-        world.run_until_acting("it is switched", 20_000, |world| {
-            world.checkers.model.engine == EngineVersion::TRIAL.0
-        });
+        await_engine(&mut world, EngineVersion::TRIAL);
         goes_on(world);
     });
 }
@@ -87,24 +89,107 @@ fn v6_nothing_is_switched_to_that_a_voter_lacks() {
         }
         order(&mut world);
         world.run(2000);
-        assert_eq!(world.checkers.model.engine, EngineVersion::V6.0);
+        assert_eq!(world.checkers.model.engine, EngineVersion::V9.0);
         world.finish();
+    });
+}
+
+/// V4, V6, V15: under version 9 the replicas of 0.4.0 get this program one by one, and go back. Only the order locks
+/// that release out.
+#[test]
+fn v15_a_cluster_under_version_9_rolls_to_version_10() {
+    each_seed("v15_a_cluster_under_version_9", 0..4, |seed| {
+        let mut world = started_with(Shape { shards: 2, speaks: RELEASE_BEFORE, ..Shape::smallest() }, seed);
+        for speaks in [Speaks::THIS, RELEASE_BEFORE, Speaks::THIS] {
+            for at in 0..3 {
+                install(&mut world, at, speaks);
+                await_events(&mut world);
+                assert_eq!(lock(&mut world, at), EngineVersion::V9);
+            }
+        }
+        world.finish();
+        world.run_until_acting("somebody leads", 20_000, |world| world.cluster.leader().is_some());
+        let leader = world.cluster.leader().expect("somebody leads");
+        world.cluster.replicas[leader].order_version(EngineVersion::V10);
+        await_engine(&mut world, EngineVersion::V10);
+        assert_eq!(lock(&mut world, leader), EngineVersion::V10);
+        goes_on(world);
+    });
+}
+
+/// OlderClusterRefused (V15): under version 8 one replica gets this program, and goes back.
+#[test]
+fn v15_beside_older_programs_under_version_8_this_one_changes_nothing() {
+    each_seed("v15_beside_older_programs", 0..3, |seed| {
+        let shape = Shape { shards: 2, lock: EngineVersion::V8, speaks: RELEASE_BEFORE, ..Shape::smallest() };
+        let mut world = started_with(shape, seed);
+        let at = seed as usize % 3;
+        world.finish();
+        install(&mut world, at, Speaks::THIS);
+        world.run_until_acting("it refuses", 20_000, |world| {
+            world.cluster.replicas[at].seen.older_refused > 0
+        });
+        await_events(&mut world);
+        assert_eq!([0, 1, 2].map(|at| lock(&mut world, at)), [EngineVersion::V8; 3]);
+        install(&mut world, at, RELEASE_BEFORE);
+        world.finish();
+        assert_eq!(world.checkers.model.engine, EngineVersion::V8.0);
+    });
+}
+
+/// LowestOrdered (V14): two replicas switch without the third. That one returns when the log has moved on.
+#[test]
+fn v14_a_replica_with_older_data_returns_after_the_switch() {
+    each_seed("v14_a_replica_with_older_data", 0..8, |seed| {
+        let version = EngineVersion(5 + seed as u16 % 4);
+        // With checkpoints the others give up the slots that it lacks.
+        let checkpoint_bytes = if seed < 4 { 60 << 10 } else { u64::MAX };
+        let shape = Shape { checkpoint_bytes, segment_bytes: 64 << 10, ..Shape::smallest() };
+        let mut options = ClusterOptions::calm(3, shape.with_older_program(version));
+        options.senders = false;
+        let mut world = ClusterWorld::format(&options, seed);
+        await_events(&mut world);
+        world.finish();
+        world.stop_once();
+        world.keep_down();
+        (0..2).for_each(|at| world.start(at));
+        await_engine(&mut world, EngineVersion::V9);
+        (0..5).for_each(|_| await_events(&mut world));
+        assert_eq!(lock(&mut world, 2), version);
+        world.restart_again();
+        world.finish();
+        assert_eq!(lock(&mut world, 2), EngineVersion::V9);
+    });
+}
+
+fn lock(world: &mut ClusterWorld, at: usize) -> EngineVersion {
+    lock_of(&world.cluster.replicas[at].superblock().parameters)
+}
+
+fn await_engine(world: &mut ClusterWorld, version: EngineVersion) {
+    world.run_until_acting("it is switched", 20_000, |world| world.checkers.model.engine == version.0);
+}
+
+fn await_events(world: &mut ClusterWorld) {
+    let events = world.checkers.model.ended.len();
+    world.run_until_acting("events are evaluated", 50_000, |world| {
+        world.checkers.model.ended.len() > events + 20
     });
 }
 
 /// Events are evaluated by what it was switched to, and no replica lacked that.
 fn goes_on(mut world: ClusterWorld) {
-    let events = world.checkers.model.ended.len();
-    world.run_until_acting("events are evaluated by it", 20_000, |world| {
-        world.checkers.model.ended.len() > events + 20
-    });
+    await_events(&mut world);
     world.finish();
     assert!(world.cluster.replicas.iter().all(|replica| replica.seen.logic_missing == 0));
 }
 
 /// Three replicas with the first program, which answer.
 fn started(seed: u64) -> ClusterWorld {
-    let shape = Shape { shards: 2, ..Shape::smallest() };
+    started_with(Shape { shards: 2, ..Shape::smallest() }, seed)
+}
+
+fn started_with(shape: Shape, seed: u64) -> ClusterWorld {
     let mut world = ClusterWorld::format(&ClusterOptions::calm(3, shape), seed);
     (0..3).for_each(|at| world.start(at));
     world.run_until_acting("events are answered", 20_000, |world| world.checkers.model.ended.len() > 10);

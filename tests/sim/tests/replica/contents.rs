@@ -11,17 +11,20 @@ use assize_wal::superblock::find;
 use assize_wal::{RecordLocation, SegmentReader};
 use assize_wire::EngineVersion;
 
-/// V4: no contents under version 6. Under 7 the old segments get theirs, too.
+/// V4: no contents under version 6. After the switch the old segments get theirs, too.
 #[test]
-fn g20_under_version_7_a_start_skips_old_segments_and_finds_the_same() {
+fn g20_a_start_skips_old_segments_and_finds_the_same() {
     let mut skipped: u64 = 0;
-    each_counted_seed("g20_under_version_7", 0..10, |seed| {
+    each_counted_seed("g20_a_start_skips", 0..10, |seed| {
         let mut random = Random(seed ^ 0xc0de);
         let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
-        let mut world = ClusterWorld::serving(Shape { shards: 2, cores: 1 + seed as u16 % 2, ..shape }, seed);
+        let shape = Shape { shards: 2, cores: 1 + seed as u16 % 2, ..shape };
+        let mut world = ClusterWorld::serving(shape.with_older_program(EngineVersion::V6), seed);
         world.run(2_000);
         assert_eq!(restart(&mut world), 0, "an older program must be able to read all of it");
-        world.replica().order_version(EngineVersion::V7);
+        world.crash();
+        world.stop_once();
+        world.serve();
         for _ in 0..4 {
             world.run(300 + random.below(1_000));
             skipped += restart(&mut world);
@@ -90,7 +93,6 @@ fn e6_damaged_records_are_tried_every_ten_seconds_and_the_alarm_ends_with_the_la
 fn with_skipped_segments() -> ClusterWorld {
     let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
     let mut world = ClusterWorld::serving(Shape { ttl_ns: 1_000_000_000_000, ..shape }, 1);
-    world.replica().order_version(EngineVersion::V7);
     for round in 0.. {
         assert!(round < 50, "no segment gets contents");
         world.run(1_000);

@@ -14,8 +14,10 @@ use assize_wire::EngineVersion;
 /// BitCorrectedAtStart. Before version 8 stripes and accepts are records of their own.
 #[test]
 fn e24_no_wrong_bit_at_the_end_of_a_log_costs_an_answered_event() {
-    for (lock, cores) in [(EngineVersion::V6, 1), (EngineVersion::NEWEST, 1), (EngineVersion::NEWEST, 2)] {
-        let shape = Shape { lock, cores, shards: 2, segment_bytes: 64 << 10, ..Shape::smallest() };
+    let today =
+        Shape { shards: 2, segment_bytes: 64 << 10, lock: EngineVersion::NEWEST, ..Shape::smallest() };
+    for shape in [today.with_older_program(EngineVersion::V6), today, Shape { cores: 2, ..today }] {
+        let Shape { lock, cores, .. } = shape;
         let mut world = ClusterWorld::serving(shape, 1);
         for account in 1..=6 {
             let deposit = Op::Deposit { account, amount: 5, extra: 0 };

@@ -1,7 +1,6 @@
 //! A stop: nothing more is admitted, what was admitted is answered and durable, and every core halts.
 
 use assize_wal::memory::Random;
-use assize_wire::EngineVersion;
 
 use assize_sim::cluster::ClusterWorld;
 use assize_sim::replica::Replica;
@@ -42,8 +41,7 @@ fn a_stop_drains_and_halts() {
 fn a_stop_during_replay_halts() {
     each_seed("a_stop_during_replay", 0..60, |seed| {
         let mut random = Random(seed);
-        let shape =
-            Shape { draws_budget: seed % 2 == 0, lock: EngineVersion::V7, ..Shape::random(&mut random) };
+        let shape = Shape { draws_budget: seed % 2 == 0, ..Shape::random(&mut random) };
         let mut world = ClusterWorld::serving(shape, seed);
         world.run(1000);
         world.crash();

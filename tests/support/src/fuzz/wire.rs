@@ -85,7 +85,7 @@ pub fn event(mut data: &[u8]) {
 pub fn greeting(data: &[u8]) {
     let bytes_max = assize_wire::limits::PEER_HANDSHAKE_BYTES_MAX;
     if let Ok(PeerParsed::Whole { frame, bytes }) =
-        PeerFrame::parse(data, bytes_max, assize_wire::EngineVersion::V7)
+        PeerFrame::parse(data, bytes_max, assize_wire::EngineVersion::NEWEST)
     {
         assert!(bytes <= data.len() && frame.payload.len() <= bytes_max);
     }

@@ -137,7 +137,7 @@ pub(super) fn write(
         agreed.check().map_err(|error| Ended::Usage(format!("the backup needs more shards: {error}")))?;
         founded
     };
-    let lock: EngineVersion = founded.heads[0].logic.engine().max(EngineVersion::V6);
+    let lock: EngineVersion = founded.heads[0].logic.engine().max(EngineVersion::OF_LOCKS);
     drop(device);
     write_superblock(&directory, who, segment_bytes, founded, lock, states.lasting_declarations())
         .map(|()| digest)

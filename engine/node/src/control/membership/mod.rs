@@ -17,7 +17,7 @@ use alloc::sync::Arc;
 use assize_consensus::{Docket, Role};
 use assize_wire::manifest::ChosenList;
 use assize_wire::members::Wish;
-use assize_wire::{EngineVersion, List, ReplicaId, StreamTime};
+use assize_wire::{List, ReplicaId, StreamTime};
 
 use fitness::Survey;
 pub(super) use fitness::View;
@@ -207,9 +207,6 @@ impl Membership {
         // A new leader has not executed all switches yet, and that of a new cluster is about to order its first.
         if !view.docket.is_ready_to_serve() || view.logic.is_switching() {
             return if is_late { refused(ListRefused::Waits(ListWaits::Unpublished)) } else { Ok(None) };
-        }
-        if view.logic.engine() < EngineVersion::V7 {
-            return refused(ListRefused::OldEngine(view.logic.engine()));
         }
         let list: &List = view.docket.list().map_or(&order.first, |list| list);
         let Some(next) = reconfiguration::record(list, order, time).map_err(ListEnd::Refused)? else {

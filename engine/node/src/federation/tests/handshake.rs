@@ -66,24 +66,37 @@ fn v1_programs_without_a_version_in_common_refuse_each_other() {
         &told,
         1,
         PeerRefusal::OtherVersion,
-        "versions 6 to 10 of the engine, replica 1 one that speaks versions 11 to 12",
+        "versions 9 to 10 of the engine, replica 1 one that speaks versions 11 to 12",
     );
 }
 
-/// OtherVersionRefused (V1): the first release, which has no greeting of this kind, reads why it is refused.
+/// Replicas 0 and 1, one of which has the program of 0.4.0 and knows of this version in force.
+fn beside_the_release_before(older: usize, in_force: EngineVersion) -> Net {
+    let mut configs = vec![simple(0, 3), simple(1, 3)];
+    configs[older].identity.speaks = Speaks { lowest: in_force, highest: EngineVersion::V9 };
+    let mut net = Net::new(configs);
+    net.settle();
+    net
+}
+
+/// OlderClusterRefused (V15), whichever side dials.
 #[test]
-fn v1_the_first_release_is_refused_in_the_words_that_it_reads() {
-    let mut net = Net::new(vec![simple(0, 3)]);
-    let (link, now) = (net.stranger(0), net.now);
-    let mut hello = framed(PeerKind::Hello, &[0; 128]);
-    hello[4] = 5;
-    assert_eq!(net.federation(0).handle_received(link, &hello, now), (hello.len(), 0));
-    let mut bytes = Vec::new();
-    assert!(net.federation(0).take_bytes(link, &mut bytes), "it is closed");
-    assert_eq!(bytes[4..6], [5, 0], "the version of its frames");
-    let refused = PeerRefused::parse(&frames(&bytes)[0].1).unwrap();
-    assert_eq!(refused.code, PeerRefusal::OtherVersion);
-    assert!(refused.text.contains("run the newer program"), "{}", refused.text);
+fn v15_an_older_program_is_refused_until_one_side_knows_version_9_in_force() {
+    for older in [0, 1] {
+        let net = beside_the_release_before(older, EngineVersion::V9);
+        assert!(net.nodes[0].federation.is_connected(ONE, SHARD));
+
+        let mut net = beside_the_release_before(older, EngineVersion::V8);
+        assert!(!net.nodes[0].federation.is_connected(ONE, SHARD));
+        for at in [0, 1] {
+            let refusals = net.refusals(at);
+            assert!(refusals[0].2.contains("run `assizectl upgrade`, or stop all"), "{refusals:?}");
+        }
+        let now = net.now;
+        net.federation(1 - older).raise(EngineVersion::V9, now);
+        net.pass(2 * DIAL_PAUSE_NS_MAX);
+        assert!(net.nodes[0].federation.is_connected(ONE, SHARD), "the older one has not caught up yet");
+    }
 }
 
 /// OlderVersionClosed (V8): two programs talk in the highest version that both have, until the cluster has switched to
@@ -96,7 +109,7 @@ fn v8_an_older_program_is_not_talked_to_after_the_switch() {
     net.settle();
     assert!(net.nodes[0].federation.is_connected(ONE, SHARD));
     let now = net.now;
-    net.federation(0).raise(EngineVersion::V6, now);
+    net.federation(0).raise(EngineVersion::NEWEST, now);
     assert!(net.nodes[0].federation.is_connected(ONE, SHARD));
     net.federation(0).raise(EngineVersion::TRIAL, now);
     net.settle();
@@ -120,7 +133,7 @@ fn wrong_secret_refused_whichever_side_has_it() {
 pub(super) fn frames(mut bytes: &[u8]) -> Vec<(PeerKind, Vec<u8>)> {
     let mut found = Vec::new();
     while let Ok(PeerParsed::Whole { frame, bytes: read }) =
-        PeerFrame::parse(bytes, 1 << 20, EngineVersion::V6)
+        PeerFrame::parse(bytes, 1 << 20, EngineVersion::NEWEST)
     {
         found.push((frame.kind, frame.payload.to_vec()));
         bytes = &bytes[read..];
@@ -207,16 +220,9 @@ fn a_proof_is_not_reflected() {
 fn numbers_that_cannot_be_are_refused() {
     let mut same = simple(0, 3);
     same.identity.replica = ZERO;
-    let mut outside = simple(1, 3);
-    outside.identity.replica = ReplicaId(3);
-    outside.identity.speaks = Speaks { lowest: EngineVersion::V6, highest: EngineVersion::V6 };
     let mut unlisted = simple(1, 3);
     unlisted.identity.replica = ReplicaId(u8::MAX);
-    for (other, expected) in [
-        (same, "the same number, 0"),
-        (outside, "no number of this cluster, 3"),
-        (unlisted, "no number of this cluster, 255"),
-    ] {
+    for (other, expected) in [(same, "the same number, 0"), (unlisted, "no number of this cluster, 255")] {
         let mut net = Net::new(vec![simple(0, 3)]);
         let (_, (kind, payload), close) = greet(&mut net, &hello_of(&other, SHARD));
         assert!(kind == PeerKind::Refused && close);

@@ -67,6 +67,7 @@ pub(super) fn config(replica: u8, replicas: u8, cores: &[Vec<ShardId>], core: u1
     FederationConfig {
         core: CoreId(core),
         list: None,
+        logged: assize_wire::EngineVersion::FIRST,
         identity: PeerIdentity {
             cluster: ClusterId(5),
             replica: ReplicaId(replica),

@@ -9,7 +9,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_wire::checkpoint::ListedRun;
-use assize_wire::{LogicVersions, Slot};
+use assize_wire::{EngineVersion, LogicVersions, Slot};
 use proptest::prelude::*;
 
 use super::{DOMAIN, name};
@@ -55,7 +55,7 @@ impl Shelved {
     fn new(grain: Grain) -> Shelved {
         let mut store = Store::new(100_000, 50, 1, Budget { entities: 16, grain, ..Budget::ALL });
         store.entities.turn_to_runs();
-        store.entities.runs.new.is_for_version_9 = false;
+        store.entities.runs.new.engine = EngineVersion::NEWEST;
         Shelved { store, log: Vec::new(), records: BTreeMap::new(), slot: Slot(1) }
     }
 
@@ -218,7 +218,7 @@ proptest! {
     ) {
         let (mut shelved, mut model) = (Shelved::new(grain(history_bytes, hash_mask)), Model::new());
         for (round, steps) in steps.chunks(50).enumerate() {
-            shelved.store.entities.runs.new.is_for_version_9 = round < switched;
+            shelved.store.entities.runs.new.engine = if round < switched { EngineVersion::V9 } else { EngineVersion::V10 };
             let mut taking = None;
             for (at, (id, length, tends)) in steps.iter().enumerate() {
                 if at == 40 {

@@ -108,8 +108,7 @@ impl NewRules {
         let fuel_before = assize_module::fuel_spent();
         let at = if let Some(reach) = domain.reach() {
             let Scratch { named, draft, runs, fault, .. } = &mut *scratch;
-            // No earlier one runs modules.
-            let engine = EngineVersion::V9;
+            let engine = EngineVersion::OF_MODULES;
             let call = Call {
                 reach,
                 homes: self.domains.homes(self.new),

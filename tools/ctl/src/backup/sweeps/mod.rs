@@ -97,7 +97,7 @@ impl Offline<'_> {
         Stretch { until, time, met }: Stretch,
     ) -> Result<Option<String>, Ended> {
         // 0.4.0 has left such entities out, so its log may have them. The check of the indexes names them (Y30).
-        let passes_misfits = sweep.job() == Job::Fill && self.states.logic().engine() < EngineVersion::V10;
+        let passes_misfits = sweep.job() == Job::Fill && !self.states.logic().engine().carries_sweeps();
         let mut host = Host { time, met, without_misfits: passes_misfits.then_some(logic), ..Host::of(self) };
         while !sweep.is_complete() && sweep.bookmark().place < until {
             let ended = sweep.advance(&mut host, until).now_or_never();
@@ -169,7 +169,7 @@ impl<'a, 'b> Host<'a, 'b> {
     fn evaluate(&mut self, bytes: &[u8]) -> Result<Answer, Ended> {
         let (event, _) = Event::parse(bytes).expect("the sweep has encoded it");
         // An older engine takes no carrier of a sweep. Nothing interrupts a restore, so it needs none.
-        let is_older = self.offline.states.logic().engine() < EngineVersion::V10;
+        let is_older = !self.offline.states.logic().engine().carries_sweeps();
         let event = carried(&event).filter(|_| is_older).unwrap_or(event);
         let shard = self.offline.agreed.routing().shard_of_key(event.key());
         let mut slot = NextSlot::default();
@@ -188,7 +188,7 @@ impl<'a, 'b> Host<'a, 'b> {
 
 impl Cluster for Host<'_, '_> {
     fn engine(&self) -> EngineVersion {
-        EngineVersion::V10
+        EngineVersion::NEWEST
     }
 
     async fn scan(&mut self, shard: ShardId, domain: DomainId, from: u32) -> Result<Scanned, Halt> {

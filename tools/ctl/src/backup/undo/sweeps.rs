@@ -10,7 +10,7 @@ use assize_wire::manifest::Manifest;
 use assize_wire::outcome::Status;
 use assize_wire::source::{Command, SourceId, SweepNote};
 use assize_wire::version::ENGINE;
-use assize_wire::{EngineVersion, LogicVersion, Position, Slot, StreamTime};
+use assize_wire::{LogicVersion, Position, Slot, StreamTime};
 
 use crate::backup::logged::Logged;
 use crate::backup::sweeps::{Offline, Stretch, bookmark_of, in_words, sweeps_of};
@@ -148,7 +148,7 @@ impl Sweeps {
             for running in self.running.iter_mut().filter(|running| running.logic == logic) {
                 let Running { sweep, .. } = &*running;
                 // 0.4.0 wrote nothing of an author's sweep that needed no event. That ran just after its switch.
-                if offline.states.logic().engine() < EngineVersion::V10
+                if !offline.states.logic().engine().carries_sweeps()
                     && !sweep.job().may_repeat()
                     && !self.heard.contains(&sweep.released_place())
                     && self.marks.values().all(|mark| sweep.place_in(&mark.event()).is_none())

@@ -3,8 +3,8 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use assize_wire::EntityId;
 use assize_wire::version::ENGINE;
+use assize_wire::{EngineVersion, EntityId};
 
 use super::{Listed, Model, Shelved, grain, name, total_of};
 use crate::Name;
@@ -97,7 +97,7 @@ fn g42_each_stretch_becomes_a_run_that_a_start_takes_up_and_whose_filter_fits_it
     let stretches = [entities(0..5000), entities(5000..5001), entities(5001..6000)];
     let mut records = Vec::from_iter(stretches.iter().flat_map(|stretch| receiver.in_order(stretch, 100)));
     records.insert(7, Vec::new());
-    let runs = receiver.store.entities.runs.begin_part(1_000_000, 3, false);
+    let runs = receiver.store.entities.runs.begin_part(1_000_000, 3, EngineVersion::NEWEST);
     // Its own runs go to the same log.
     receiver.change(9999, &[1]);
     receiver.checkpoint();
@@ -131,18 +131,18 @@ fn g42_rows_out_of_order_and_what_is_no_row_are_refused() {
         (2, [low, &tombstone]),
     ];
     for (case, (stretches, records)) in cases.into_iter().enumerate() {
-        let mut runs = receiver.store.entities.runs.begin_part(40, stretches, false);
+        let mut runs = receiver.store.entities.runs.begin_part(40, stretches, EngineVersion::NEWEST);
         assert_eq!(records.map(|record| runs.take(record)), [Ok(()), Err(NotInOrder)], "{case}");
     }
 }
 
 #[test]
 fn g43_a_walk_for_a_rare_kind_finds_its_newest_rows_and_reads_only_their_pages() {
-    for is_for_version_9 in [true, false] {
+    for (engine, pages_read) in [(10, 20..50), (9, 20..50), (8, 2500..usize::MAX)] {
         let mut receiver = Shelved::of_changes(8);
         let mut rare = entities(RARE..RARE + 20);
         let all = entities((0..20_000).chain(rare.keys().copied()));
-        let runs = receiver.store.entities.runs.begin_part(30_000, 1, is_for_version_9);
+        let runs = receiver.store.entities.runs.begin_part(30_000, 1, EngineVersion(engine));
         let records = receiver.in_order(&all, 300);
         let mut started = receiver.taken_over(runs, &records);
         // The tombstone is the only row of its run.
@@ -154,14 +154,14 @@ fn g43_a_walk_for_a_rare_kind_finds_its_newest_rows_and_reads_only_their_pages()
         started.checkpoint();
         let (found, pages) = started.walk_rare();
         assert_eq!(found, rare);
-        assert!((20..50).contains(&pages), "{pages} pages");
+        assert!(pages_read.contains(&pages), "{pages} pages");
     }
 }
 
 #[test]
 fn g15_a_tombstone_goes_once_it_has_met_its_last_row_though_an_older_run_stays() {
     let mut receiver = Shelved::of_changes(2);
-    let runs = receiver.store.entities.runs.begin_part(1000, 1, false);
+    let runs = receiver.store.entities.runs.begin_part(1000, 1, EngineVersion::NEWEST);
     let records = receiver.in_order(&entities(0..1000), 300);
     let mut started = receiver.taken_over(runs, &records);
     started.change(RARE, &[1]);

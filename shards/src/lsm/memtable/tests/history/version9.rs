@@ -3,6 +3,7 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
+use assize_wire::EngineVersion;
 use assize_wire::checkpoint::ListedRun;
 use zerocopy::IntoBytes;
 
@@ -10,9 +11,9 @@ use super::{Model, Shelved, grain};
 use crate::lsm::disk::BLOCK_BYTES;
 
 /// One run of history with 30 rows on 10 pages. Returns its pages and its summary.
-fn stored(is_for_version_9: bool) -> (Vec<Vec<u8>>, Vec<u8>) {
+fn stored(engine: EngineVersion) -> (Vec<Vec<u8>>, Vec<u8>) {
     let mut shelved = Shelved::new(grain(1 << 20, u64::MAX));
-    shelved.store.entities.runs.new.is_for_version_9 = is_for_version_9;
+    shelved.store.entities.runs.new.engine = engine;
     (0..30).for_each(|id| shelved.put(id, Some(&[1; 9])));
     let [run] = shelved.checkpoint().runs[..] else { panic!("one run") };
     let (pages, summary) = shelved.records[&run.id].split_at(run.page_records as usize);
@@ -23,12 +24,12 @@ fn stored(is_for_version_9: bool) -> (Vec<Vec<u8>>, Vec<u8>) {
 #[test]
 fn g45_only_a_run_for_version_9_has_its_page_list_a_second_time() {
     const SHAPE: usize = 72;
-    let (pages, summary) = stored(false);
+    let (pages, summary) = stored(EngineVersion::V10);
     assert_eq!(pages.len(), 10);
     let (firsts, rest) = summary[SHAPE..].split_at(10 * 8);
     let checks = &rest[..10 * 4];
 
-    let (old_pages, old_summary) = stored(true);
+    let (old_pages, old_summary) = stored(EngineVersion::V9);
     assert_eq!((old_pages.len(), &old_pages[..9]), (12, &pages[..9]));
     let mut extra_checks = Vec::new();
     for (page, listed) in old_pages[10..].iter().zip([0..8, 8..10]) {
