@@ -11,7 +11,7 @@ use assize_node::agreed::Agreed;
 use assize_wal::DeviceError;
 use assize_wal::formatted::{Formatted, formatted};
 use assize_wal::superblock::{Superblock, SuperblockStore};
-use assize_wire::EngineVersion;
+use assize_wire::Speaks;
 use assize_wire::manifest::ChosenList;
 use assize_wire::peer::{Generation, Generations};
 
@@ -131,11 +131,8 @@ pub fn format(
     let mut generations = Generations::default();
     generations.learn(replica, generation_now(disk)?);
     // A cluster of the release before may have to take this disk in, and may go back to its program.
-    let lock = match (disk, &list) {
-        (_, Some(_)) => EngineVersion::V7,
-        (NewDisk::Rejoins, None) => EngineVersion::V6,
-        _ => EngineVersion::NEWEST,
-    };
+    let joins = disk == NewDisk::Rejoins || list.is_some();
+    let lock = if joins { Speaks::THIS.lowest } else { Speaks::THIS.highest };
     let mut first = Superblock {
         generations,
         rejoins: disk == NewDisk::Rejoins,

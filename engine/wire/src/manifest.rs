@@ -203,7 +203,7 @@ impl Manifest {
 pub fn needed_by(controls: &[Control]) -> EngineVersion {
     let needed = controls.iter().filter_map(|control| match control {
         Control::SwitchLogic(to) => (to.domain == ENGINE).then_some(EngineVersion(to.version)),
-        Control::List(_) => Some(EngineVersion::V7),
+        Control::List(_) => Some(EngineVersion::OF_LISTS),
     });
     needed.fold(EngineVersion::FIRST, EngineVersion::max)
 }

@@ -11,7 +11,7 @@ use assize_domain::{
 };
 use assize_typed::modules::Description;
 use assize_wire::limits::DOMAINS_MAX;
-use assize_wire::{EngineVersion, Hash, Slot};
+use assize_wire::{Hash, Slot};
 
 use crate::candidate::{Candidate, at_rest, types_of};
 use crate::catalog::{self, Blob, EVENT_HEAD_BYTES, PIECE_BYTES, Record, Sort, creating, id, removing};
@@ -195,7 +195,7 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
     if let Some((current, reach)) =
         current.as_ref().zip(types.reach()).filter(|_| matches!(wish, Wish::Module(_)))
     {
-        if !reach.sweeps().is_empty() && in_force.engine() < EngineVersion::V10 {
+        if !reach.sweeps().is_empty() && !in_force.engine().carries_sweeps() {
             return Err(Refusal::Impossible(SWEEP_NEEDS_UPGRADE.into()));
         }
         if next.stage == Stage::AwaitsSweep && reach.may_misfit() {
@@ -234,11 +234,6 @@ fn check_cluster(
     in_force: &LogicVersions,
     limits: EventLimits,
 ) -> Result<usize, String> {
-    if in_force.engine() < EngineVersion::V9 {
-        return Err(
-            "modules need engine version 9: finish the cluster's upgrade with `assizectl upgrade`".into()
-        );
-    }
     if !domains.is_catalog(CATALOG.domain)
         || domains.named(catalog::NAME).is_some_and(|id| id != CATALOG.domain)
     {

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{apply, outcomes, state};
+use super::{addresses, apply, outcomes, state};
 use crate::cluster::{Running, released_cluster};
+use crate::ctl::ctl;
 use crate::engine::Engine;
 use crate::faces::{ask_until, post};
 use crate::load::Load;
@@ -99,7 +100,8 @@ fn domains_join_released_data_under_load_and_survive_restart_rebuild_rejoin_and_
     let open = bank(json!({"open": {"account": "early"}}));
     assert_eq!(post(running.engine((leader + 1) % 3), None, &open).status, 422, "the others lack the domain");
     install(&mut running, leader);
-    let load = Load::one_by_one(&cluster.sites[cluster.leader()].address(), 1, &mut rng);
+    ctl(&["transfer-leadership", "--to", &leader.to_string(), "--http", &addresses(&running)], 0);
+    let load = Load::one_by_one(&cluster.sites[leader].address(), 1, &mut rng);
     load.wait_for_answers(20);
     install(&mut running, (leader + 2) % 3);
     ask_until(running.engine(0), "/v1/status", |status| {

@@ -150,7 +150,10 @@ impl<'a> Founding<'a> {
     ) -> Result<Founded, FoundingError> {
         let (tip, domains, mut logic) =
             (states.tip(), states.domains.clone(), states.shards_mut()[0].logic());
-        logic.set(LogicVersion { domain: ENGINE, version: logic.engine().max(EngineVersion::V8).0 });
+        logic.set(LogicVersion {
+            domain: ENGINE,
+            version: logic.engine().max(EngineVersion::OF_FORMER_SHARDS).0,
+        });
         let rows_max = states.counts().0;
         let old = states.shards_mut();
         let old_count = old.len() as u16;
@@ -234,7 +237,7 @@ impl<'a> Founding<'a> {
         let engine = self.engine;
         let mut operations: Vec<Operation> = Vec::new();
         for log in self.logs() {
-            if engine >= EngineVersion::V7 {
+            if engine.has_contents() {
                 log.append_contents(u64::MAX);
             }
             operations.extend(core::iter::from_fn(|| log.poll_operation()));

@@ -2,11 +2,11 @@
 
 use core::fmt;
 
+use assize_wire::ReplicaId;
 use assize_wire::limits::MEMBERS_MAX;
 use assize_wire::manifest::ChosenList;
 use assize_wire::members::Address;
 use assize_wire::peer::Unfit;
-use assize_wire::{EngineVersion, ReplicaId};
 
 /// What became of an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,12 +24,6 @@ pub enum ListEnd {
 /// Why an order is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ListRefused {
-    /// This version of the engine is in force, and it has no lists.
-    #[error(
-        "version {0} of the engine is in force, and it cannot change members or parameters: run this program on \
-         all replicas, then `assizectl upgrade`"
-    )]
-    OldEngine(EngineVersion),
     /// Another order is under way.
     #[error("somebody else's order is under way: see how that ends")]
     UnderWay,
