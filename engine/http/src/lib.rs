@@ -17,6 +17,7 @@
 //! | `read_window.rs` | how few reads it sends at a time |
 //! | `local.rs` | reads of this replica, leading or not |
 //! | `outcomes/` | `GET /v1/outcomes`: what was published, in order, from any place that is kept |
+//! | `after.rs` | positions among the outcomes, as text |
 //! | `status.rs` | `GET /v1/status`: what the replica is at, as JSON |
 //! | `cluster.rs` | `GET /v1/cluster`: all replicas, as this one sees them |
 //! | `leadership.rs` | `POST /v1/leadership`: has the leader hand over |
@@ -49,6 +50,7 @@
 //!
 //! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 
+mod after;
 mod answer;
 mod asking;
 mod backup;
@@ -110,6 +112,7 @@ use assize_domain::DomainRegistry;
 use assize_metrics::Board;
 use assize_wire::manifest::ChosenList;
 
+pub use after::{After, NoPosition};
 pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
 pub use cluster::Neighbours;
@@ -129,7 +132,7 @@ pub use local::{LocalError, LocalReader};
 pub use members::{Changing, Wanted};
 pub use needs::{Needs, ROUTES};
 pub use order_problems::{LeadershipProblem, MembersProblem, UpgradeProblem};
-pub use outcomes::{After, NoPosition, OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};
+pub use outcomes::{OUTCOME_SUBSCRIBERS_MAX, Outcomes, OutcomesStart, Tap};
 pub use problem::Problem;
 pub use publish::{NotPublished, Publish, PublishOrder, PublishWish};
 pub use purge::Purge;

@@ -17,7 +17,8 @@ use assize_wal::superblock::SuperblockError;
 use assize_wire::Slot;
 use serde_json::{Value, json};
 
-use crate::backup::{BackupError, OutOfReach};
+use crate::backup::error::BackupError;
+use crate::backup::point::OutOfReach;
 
 /// Why the process ended. The number is the exit code and never changes its meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,8 @@
 //! One connection of the load: its socket and session, the batches under way on it and those to be sent again.
+//!
+//! It does not use the client's `Core`. That keeps a record for each event, which costs far more than 5 % of the load's
+//! CPU time. It also chooses its own connections and requests, and hides `busy` and what it sends again. A load sets
+//! the first two, and reports the others.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};

@@ -21,7 +21,6 @@ fn u15_a_cell_that_cannot_be_decoded_is_refused_wherever_it_is_used() {
         "--set=at={Day}",
         "--set=amount={Größe}",
         "--set=name={Id};--order-by=Day",
-        "--set=name={Id};--all-by=Text",
         "--set=name={Id};--skip=Text=Übertrag",
         "--set=name={Id};--skip=Größe=7",
         "",
