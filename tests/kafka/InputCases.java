@@ -71,16 +71,6 @@ final class InputCases {
         late.open().connect().awaitQuantity(ITEM, 2);
     }
 
-    /** K29 */
-    static void fullTableWithoutCarriers(Shop shop) throws Exception {
-        shop.openWithoutCarriers().connect().send(Shop.items(6000));
-        shop.stopped(shop.in + "/0", "a table of entities is full");
-        shop.ctl("members set --entity-capacity 100k --http " + shop.http());
-        shop.awaitQuantity("item:1:5999", 1);
-        long items = shop.ctl("list inventory --json --http " + shop.http()).lines().filter(line -> line.contains("\"item:1:")).count();
-        Site.require(items == 6000, items);
-    }
-
     /** K35, and K24 after the restore that makes room. */
     static void fullTable(Shop shop) throws Exception {
         shop.open("--entity-capacity 100 --warden-capacity 10k").connect();
@@ -103,7 +93,7 @@ final class InputCases {
         }
     }
 
-    /** K29: only an event that needs room waits. */
+    /** K35: only an event that needs room waits. */
     static void fullTableKnownItems(Shop shop) throws Exception {
         shop.open("--entity-capacity 1 --warden-capacity 10k");
         for (int n = 0; n < 20; n++) {

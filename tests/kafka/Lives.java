@@ -13,7 +13,7 @@ final class Lives {
         var site = new Site(1);
         site.startBrokers("message.max.bytes=10000000\n");
         var cases = new ArrayList<Callable<Boolean>>();
-        for (Class<?> group : List.of(InputCases.class, RecordCases.class, OutputCases.class, ModuleCases.class)) {
+        for (Class<?> group : List.of(InputCases.class, RecordCases.class, OutputCases.class, ModuleCases.class, LargeCases.class)) {
             for (Method method : group.getDeclaredMethods()) {
                 boolean isCase = !Modifier.isPrivate(method.getModifiers()) && List.of(method.getParameterTypes()).equals(List.of(Shop.class));
                 if (isCase && (arguments.length == 0 || List.of(arguments).contains(method.getName()))) {

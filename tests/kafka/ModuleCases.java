@@ -7,11 +7,11 @@ import java.util.*;
 final class ModuleCases {
     private ModuleCases() {}
 
-    private static void publish(Shop shop, int version) throws Exception {
+    static void publish(Shop shop, String file) throws Exception {
         Path folder = Path.of(System.getProperty("java.io.tmpdir"), shop.name);
         shop.site.run(0, List.of(System.getenv("ASSIZE_BIN") + "/examples/tally", folder.toString()));
         var request = HttpRequest.newBuilder(URI.create("http://" + shop.http() + "/v1/domains/tally/module"))
-            .PUT(HttpRequest.BodyPublishers.ofFile(folder.resolve(version + ".wasm")));
+            .PUT(HttpRequest.BodyPublishers.ofFile(folder.resolve(file + ".wasm")));
         var answer = HttpClient.newHttpClient().send(request.build(), HttpResponse.BodyHandlers.ofString());
         Site.require(answer.statusCode() == 200, answer.body());
     }
@@ -26,10 +26,10 @@ final class ModuleCases {
         shop.withStates().open().send(event("add", 5));
         shop.kafka(2, "serve", "tally");
         shop.submit("before", Books.adjust("item:1:1", 1));
-        publish(shop, 1);
+        publish(shop, "1");
         shop.connect();
         shop.await(shop.outcomes, 2);
-        publish(shop, 2);
+        publish(shop, "2");
         shop.send(event("add", 1), event("drop", 0), event("dorp", 0));
         var lines = shop.await(shop.outcomes, 5).stream().skip(1).map(record -> Books.parse(record.value()))
             .map(line -> line.get("status").asText() + " " + line.path("response")).toList();
@@ -47,7 +47,7 @@ final class ModuleCases {
         }
         shop.connect().submit("before", Books.adjust("item:1:1", 1));
         shop.await(shop.name + "-inventory", 1);
-        publish(shop, 1);
+        publish(shop, "1");
         shop.ctl("submit {\"domain\":\"tally\",\"event\":%s} --key after --http %s".formatted(event("add", 5), shop.http()));
         Site.require(shop.await(shop.name + "-tally", 1).get(0).key().equals("counter:7"), "another key");
         shop.kafka(0, "check", "topic " + shop.name + "-tally");

@@ -48,38 +48,6 @@ final class RecordCases {
         Site.require(shop.quantity(ITEM) == 15_000, shop.quantity(ITEM));
     }
 
-    /** K26: a reader that died under way, and is back after the TTL, does not guess. */
-    static void keyForgotten(Shop shop) throws Exception {
-        shop.input = "key = \"record\"";
-        shop.openWithoutCarriers().ctl("members set --warden-ttl 8s --confirm --watch --http " + shop.http());
-        shop.connect();
-        String item = "item:2:1";
-        int[] sent = {0};
-        Site.until("a reader that is frozen while it holds a deadline", () -> {
-            shop.site.signal(shop.connector(), "CONT");
-            shop.send(Map.of(), List.of(new ProducerRecord<>(shop.in, "order-" + ++sent[0], Books.adjust(item, 1))));
-            shop.awaitQuantity(item, sent[0]);
-            shop.site.signal(shop.connector(), "STOP");
-            return deadline(shop) > 0;
-        });
-        shop.site.kill(shop.connector());
-        Site.until("the deadline", () -> System.currentTimeMillis() * 1_000_000 > deadline(shop));
-        shop.send(Map.of(), List.of(new ProducerRecord<>(shop.in, "next", Books.adjust(item, 1000))));
-        shop.connect().stopped(shop.in + "/0", "their keys may be forgotten");
-        Site.require(shop.quantity(item) == sent[0], "it guessed");
-        shop.kafka(0, "move --topic " + shop.in + " --to " + sent[0], "goes on");
-        shop.awaitQuantity(item, sent[0] + 1000);
-    }
-
-    private static long deadline(Shop shop) {
-        for (var source : Books.parse(shop.get("/v1/sources")).get("sources")) {
-            if (source.get("name").asText().startsWith("kafka-d:")) {
-                return source.get("taken").asLong();
-            }
-        }
-        return 0;
-    }
-
     /** K27: without the setting none of them is taken, so all can be read with it. */
     static void envelopes(Shop shop) throws Exception {
         String event = Books.adjust(ITEM, 1);

@@ -2,7 +2,6 @@ import com.fasterxml.jackson.databind.JsonNode;
 import java.net.URI;
 import java.net.http.*;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.util.*;
 import java.util.function.Predicate;
 import java.util.stream.IntStream;
@@ -16,7 +15,7 @@ final class Shop {
     private static final HttpClient HTTP = HttpClient.newHttpClient();
     final Site site;
     final String name, bad;
-    private String sizes = "log = { segment_bytes = '16MiB', bytes_max = '2GiB', checkpoint_bytes = '512MiB' }";
+    private final String sizes = "log = { segment_bytes = '16MiB', bytes_max = '2GiB', checkpoint_bytes = '512MiB' }";
     String in, outcomes, states, positions, program = "assize", domain = "inventory", data;
     /** Further lines of [kafka], [[kafka.in]] and [kafka.out]. */
     String kafka = "", input = "", out = "";
@@ -82,18 +81,6 @@ final class Shop {
 
     Shop open() throws Exception {
         return open("--entity-capacity 100k --warden-capacity 100k");
-    }
-
-    /** The same with a released cluster's data under version 7 of the engine, which takes no carriers. */
-    Shop openWithoutCarriers() throws Exception {
-        String archive = Path.of("tests/process/released/5507424.tar.gz").toAbsolutePath().toString();
-        site.run(0, List.of("tar", "-xzf", archive, "--one-top-level=" + name, "replica-0"));
-        ctl("backup take " + name + "/backups --data " + name + "/replica-0");
-        ctl("restore " + name + "/backups --replicas 1 --replica 0 --data " + data);
-        sizes = "limits = { stripe_bytes = '8KiB', stripe_events = 64, window = 2 }\n"
-            + "log = { segment_bytes = '1MiB', bytes_max = '256MiB', checkpoint_bytes = '16MiB' }";
-        topics().startReplica().ctl("upgrade --to 7 --http " + http());
-        return this;
     }
 
     void configure() throws Exception {

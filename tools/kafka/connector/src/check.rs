@@ -132,7 +132,7 @@ fn check_rights(bridge: &Bridge) -> Result<String, Failure> {
     if !has("read") {
         warn(
             "identity",
-            "it lacks `read`. So `fill` does not work, and a full table stops events of entities that exist, too",
+            "it lacks `read`. So `fill` does not work, and a full table stops all events above 4,064 bytes",
         );
     }
     Ok("has the rights".to_owned())

@@ -3,7 +3,7 @@
 use assize_tools::aside;
 use clap::{ArgGroup, Args};
 
-use crate::input::keyed::deadline_name;
+use crate::input::deadline::deadline_name;
 use crate::input::opening::Origins;
 use crate::input::record::source_name;
 use crate::output::handover::{Found, Holder};

@@ -7,18 +7,18 @@
 //! | `opening.rs` | where a partition goes on, and whether it may |
 //! | `survey.rs` | ids and ends of the topics |
 //! | `record.rs`, `envelope.rs` | from a record to an event |
-//! | `numbered.rs`, `carried.rs` | events under their offsets, and what the log refuses of them |
-//! | `keyed.rs`, `room.rs` | before version 8 of the engine: keys of their own, and room for new entities |
+//! | `numbered.rs`, `refusal.rs` | events under their offsets, and what the log refuses of them |
+//! | `large.rs`, `deadline.rs` | events that fit no carrier, and the stored deadline of those with keys |
 //! | `bad.rs` | copies of bad records |
 
 mod bad;
-mod carried;
+pub(crate) mod deadline;
 mod envelope;
-pub(crate) mod keyed;
+mod large;
 mod numbered;
 pub(crate) mod opening;
 mod partition;
 pub(crate) mod reader;
 pub(crate) mod record;
-mod room;
+mod refusal;
 pub(crate) mod survey;

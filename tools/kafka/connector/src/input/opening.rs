@@ -8,7 +8,7 @@ use assize_domain::SourceReason;
 use assize_wire::outcome::Status;
 use assize_wire::source::fingerprint;
 
-use super::keyed::{Deadline, deadline_name};
+use super::deadline::{Deadline, deadline_name};
 pub(crate) use super::partition::OTHER_HISTORY;
 use super::partition::{Item, Open, Partition, Stage, What};
 use super::record::source_name;
@@ -74,7 +74,6 @@ pub(super) fn open(
                     unbound: is_unbound,
                     stage: Stage::Opened(Instant::now()),
                     waiting: VecDeque::new(),
-                    allowed: 0,
                     copied: Default::default(),
                     then: None,
                 });

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use assize_client::{Sender, SourceError};
-use assize_domain::{DomainId, DomainRegistry, SourceReason};
+use assize_domain::{DomainId, DomainRegistry, EngineReason, SourceReason};
 
-use super::keyed::Deadline;
+use super::deadline::Deadline;
 use super::record::Said;
 use crate::Failure;
 use crate::native::Fetched;
@@ -44,12 +44,17 @@ pub(super) struct Open {
     pub(super) unbound: bool,
     pub(super) stage: Stage,
     pub(super) waiting: VecDeque<Item>,
-    /// How many of them may go in this round.
-    pub(super) allowed: usize,
     /// The numbers of the bad ones that have their copy.
     pub(super) copied: BTreeSet<u64>,
     /// What has gone wrong behind them. The partition stops once they are taken.
     pub(super) then: Option<Failure>,
+}
+
+impl Open {
+    /// The deadline under which the reader before may have sent the next records (K26).
+    pub(super) fn inherited_ns(&self) -> Option<u64> {
+        self.deadline.as_ref()?.inherited_ns()
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,7 +75,7 @@ pub(super) struct Item {
 pub(super) enum What {
     Event(Fetched, Said),
     Bad(Fetched, String),
-    /// It has taken effect under its own key.
+    /// A large event that the log has decided.
     Decided,
     Tombstone,
     /// The partition's end, behind markers or aborted records.
@@ -93,6 +98,17 @@ impl Partition<'_> {
     pub(super) fn stuck(&self, why: &str) -> Failure {
         let Partition { topic, number, .. } = self;
         format!("{why}. Decide with `assize kafka move --topic {topic} --partition {number} --to start|end|OFFSET`").into()
+    }
+
+    /// The log has refused a numbered event, so the sender can send nothing more.
+    pub(super) fn handle_refusal(&mut self, error: SourceError, domains: &DomainRegistry) {
+        match error {
+            SourceError::Refused { number, reason, .. } if reason == EngineReason::BadEntities.number() => {
+                self.too_large = number;
+                self.begin_again();
+            }
+            error => self.stop(&self.explain(error, domains)),
+        }
     }
 
     pub(super) fn explain(&self, error: SourceError, domains: &DomainRegistry) -> Failure {

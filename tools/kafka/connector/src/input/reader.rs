@@ -18,9 +18,8 @@ use rdkafka::{Offset, TopicPartitionList};
 use super::bad::BadRecords;
 use super::partition::{Item, Partition, Stage, What};
 use super::record::Reading;
-use super::room::Room;
 use super::survey::{Survey, Surveyed};
-use super::{carried, keyed, numbered, opening};
+use super::{large, numbered, opening};
 use crate::native::{Fetched, Fetcher, Polled};
 use crate::task::{RETRIED_AFTER, Task};
 use crate::{Bridge, Failure};
@@ -46,7 +45,6 @@ struct Reader<'a, 'b> {
     gathers: bool,
     client: Client,
     link: SourceLink,
-    room: Room,
     bad: BadRecords<'a>,
     /// A topic was created anew. The library carries on at the old offsets, so it is replaced.
     spoilt: bool,
@@ -105,8 +103,8 @@ impl<'a, 'b> Reader<'a, 'b> {
         partitions: &'b mut Partitions<'a>,
     ) -> Result<Reader<'a, 'b>, Failure> {
         let inputs = bridge.config.inputs.iter().map(|input| Ok((Reading::of(input, domains)?, None)));
-        let (mut client, gathers) = (bridge.replicas.client()?, partitions.len() <= GATHERED_PARTITIONS_MAX);
-        client.set_domains(Arc::clone(domains));
+        let client = bridge.replicas.client()?;
+        let gathers = partitions.len() <= GATHERED_PARTITIONS_MAX;
         Ok(Reader {
             bridge,
             partitions,
@@ -119,7 +117,6 @@ impl<'a, 'b> Reader<'a, 'b> {
             gathers,
             link: client.source_link(),
             client,
-            room: Room::new(bridge)?,
             bad: BadRecords::new(bridge),
             spoilt: false,
         })
@@ -160,13 +157,12 @@ impl<'a, 'b> Reader<'a, 'b> {
     fn tend(&mut self, survey: &Survey) -> Result<(), Failure> {
         for partition in self.partitions.values_mut() {
             let idle = if partition.task.goes_on() { Duration::from_secs(1) } else { Duration::ZERO };
-            partition
-                .open
-                .iter_mut()
-                .flat_map(|open| &mut open.deadline)
-                .for_each(|deadline| deadline.clear_after(idle));
+            if let Some(deadline) = partition.open.as_mut().and_then(|open| open.deadline.as_mut())
+                && let Err(failure) = deadline.clear_after(&mut self.link, idle)
+            {
+                partition.stop(&failure);
+            }
         }
-        keyed::store(&mut self.link, self.partitions.values_mut())?;
         self.partitions
             .values_mut()
             .filter(|partition| !partition.task.goes_on())
@@ -324,9 +320,9 @@ impl<'a, 'b> Reader<'a, 'b> {
         Ok(())
     }
 
-    /// Sends all that waits, in as many rounds as keys and room ask for.
+    /// Sends all that waits, in as many rounds as refusals and large events ask for.
     fn submit(&mut self) -> Result<(), Failure> {
-        let Reader { bridge, partitions, client, link, room, bad, .. } = self;
+        let Reader { bridge, partitions, client, link, bad, .. } = self;
         loop {
             let mut busy = Vec::new();
             for partition in partitions.values_mut() {
@@ -339,15 +335,16 @@ impl<'a, 'b> Reader<'a, 'b> {
             if busy.is_empty() {
                 return Ok(());
             }
-            let mut carrying: Vec<_> = busy
-                .extract_if(.., |partition| link.takes_carriers() && carried::may_carry(partition))
-                .collect();
-            numbered::submit(bridge, link, (room, bad), &mut carrying, Some(carried::deadline_ns(client)))?;
-            room.allow(bridge, client, &mut busy)?;
-            if busy.iter().any(|partition| partition.has_keys) {
-                keyed::submit(bridge, (client, link), room, &mut busy)?;
+            // Such a cluster would call each carrier unreadable, and good records would count as bad.
+            if !link.takes_carriers() && !client.keeps_order() {
+                return Err("the cluster has an old engine version in force: run `assizectl upgrade`".into());
             }
-            numbered::submit(bridge, link, (room, bad), &mut busy, None)?;
+            for partition in &mut busy {
+                if let Err(failure) = large::submit(bridge, client, link, partition) {
+                    partition.stop(&failure);
+                }
+            }
+            numbered::submit(bridge, client, link, bad, &mut busy)?;
         }
     }
 }
