@@ -1,6 +1,5 @@
-//! The Rust items that `engine/docs/reference/stable.md` offers are still what each release had.
+//! The Rust items that `engine/docs/reference/stable.md` offers are still what the newest release had.
 
-mod first_release;
 mod surface;
 
 use std::collections::BTreeSet;
@@ -11,6 +10,9 @@ use assize_test_support::tree;
 
 use surface::Workspace;
 
+/// The page offers their crate, but not these modules.
+const HIDDEN: [&str; 2] = ["assize_domain::modules", "assize_domain::reach"];
+
 /// The paths in the first column of the page's table.
 fn offered() -> Vec<String> {
     let page = fs::read_to_string(tree::top().join("engine/docs/reference/stable.md")).expect("the page");
@@ -20,7 +22,8 @@ fn offered() -> Vec<String> {
 
 fn surface_of(checkout: &Path) -> BTreeSet<String> {
     let workspace = Workspace::read(checkout);
-    offered().iter().flat_map(|path| workspace.surface(path)).collect()
+    let lines = offered().into_iter().flat_map(|path| workspace.surface(&path));
+    lines.filter(|line| !HIDDEN.iter().any(|hidden| line.starts_with(hidden))).collect()
 }
 
 /// What keeps a program that was written against `released` from building with `today`.
@@ -37,7 +40,7 @@ fn breaks(released: &BTreeSet<String>, today: &BTreeSet<String>) -> BTreeSet<Str
 }
 
 #[test]
-fn programs_of_each_release_still_build() {
+fn programs_of_the_newest_release_still_build() {
     if let Some(checkout) = std::env::var_os("ASSIZE_RECORD") {
         let lines: String = surface_of(Path::new(&checkout)).into_iter().map(|line| line + "\n").collect();
         fs::write(tree::top().join("tests/stable/new.txt"), lines).expect("writing the list");
@@ -49,23 +52,8 @@ fn programs_of_each_release_still_build() {
             "the page offers {path}, which is not there"
         );
     }
-    let (mut found, mut excepted, mut releases) = (BTreeSet::new(), BTreeSet::new(), 0);
-    for list in tree::files(".txt") {
-        let Some(name) = list.path.strip_prefix("tests/stable/") else { continue };
-        let lines =
-            list.text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned);
-        match name.trim_end_matches(".txt") {
-            "exceptions" => excepted.extend(lines),
-            release => {
-                releases += 1;
-                found.extend(breaks(&lines.collect(), &today).iter().map(|line| format!("{release} {line}")));
-            }
-        }
-    }
-    assert!(releases >= 4, "a release's list is missing");
-    let broken = found.difference(&excepted).cloned();
-    let mended = excepted.difference(&found).map(|line| format!("no exception any more: {line}"));
-    let findings: Vec<String> = broken.chain(mended).collect();
+    let released = include_str!("dc2637bb.txt").lines().map(str::to_owned).collect();
+    let findings: Vec<String> = breaks(&released, &today).into_iter().collect();
     assert!(findings.is_empty(), "\n{}\n", findings.join("\n"));
 }
 

@@ -15,8 +15,6 @@ const KERNEL_MIN: (u32, u32) = (5, 19);
 const KERNEL_GOOD: (u32, u32) = (6, 1);
 /// Locked memory that the kernel may count for the ring of each thread.
 pub(crate) const MEMLOCK_MIN_BYTES: u64 = 256 << 10;
-/// About so many files serve one core without TLS, and its first clients. Programs of 0.1.0 may name this.
-pub const FILES_OWN: u64 = 256;
 /// Bytes of one remembered key (the Warden's budget).
 const WARDEN_ENTRY_BYTES: u64 = 64;
 

@@ -38,10 +38,10 @@ pub use facts::{CpuFacts, DirectIo, DiskFacts, Filesystem, HostFacts, IoUringFac
 pub(crate) use founders::founders_finding;
 pub(crate) use journals::journals;
 pub(crate) use judge::MEMLOCK_MIN_BYTES;
-pub use judge::{FILES_OWN, Finding, Needs, Verdict, fatal_findings, judge};
+pub use judge::{Finding, Needs, Verdict, fatal_findings, judge};
 pub(crate) use rdma::rdma_findings;
 pub(crate) use report::run_for;
-pub use report::{json, run, table};
+pub use report::{json, table};
 pub use suggest::{cores_section, suggest_cores};
 pub(crate) use syscalls::free_bytes;
 

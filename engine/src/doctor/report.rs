@@ -20,11 +20,6 @@ use std::path::PathBuf;
 ///
 /// # Errors
 /// The report cannot be written.
-pub fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Exit> {
-    run_for(command, &assize_tools::client::bundled_domains(), out)
-}
-
-/// The same for a program with these domains.
 pub(crate) fn run_for(
     command: &DoctorCommand,
     domains: &DomainRegistry,

@@ -54,7 +54,7 @@ pub use hgrm::write_hgrm;
 pub use interval_log::write_interval_log;
 pub use journal::{JournalCheck, JournalEntry, JournalMismatch, verify_journal};
 pub use load_plan::{LoadPlan, Mix, Rate, Skew};
-pub use plot::{Plotted, write_svg};
+pub use plot::write_svg;
 pub use program::main;
 pub use progress::{LiveLine, Phase, Progress, ProgressLine, Quiet};
 pub use report::{

@@ -10,43 +10,13 @@ use super::report::{RunReport, human_ns};
 use super::seconds::Second;
 use super::timeline;
 
-/// Writes the percentile curve of a histogram or of a run under a title, and a run's seconds below it.
+/// Writes the percentile curve of a run under a title, and its seconds below it.
 ///
 /// # Errors
 /// What `out` says.
-pub fn write_svg(of: &impl Plotted, title: &str, out: &mut dyn Write) -> io::Result<()> {
-    write_curves(
-        &[Curve { name: String::new(), latency_ns: of.latency_ns(), seconds: of.seconds() }],
-        title,
-        out,
-    )
-}
-
-/// What [`write_svg`] takes.
-pub trait Plotted {
-    /// Latencies, in nanoseconds.
-    fn latency_ns(&self) -> &Histogram<u64>;
-
-    /// What happened in each second, if that is known.
-    fn seconds(&self) -> &[Second] {
-        &[]
-    }
-}
-
-impl Plotted for Histogram<u64> {
-    fn latency_ns(&self) -> &Histogram<u64> {
-        self
-    }
-}
-
-impl Plotted for RunReport {
-    fn latency_ns(&self) -> &Histogram<u64> {
-        &self.measured.latency_ns
-    }
-
-    fn seconds(&self) -> &[Second] {
-        &self.per_second
-    }
+pub fn write_svg(run: &RunReport, title: &str, out: &mut dyn Write) -> io::Result<()> {
+    let curve = Curve { name: String::new(), latency_ns: &run.measured.latency_ns, seconds: &run.per_second };
+    write_curves(&[curve], title, out)
 }
 
 /// One of several curves in a plot.

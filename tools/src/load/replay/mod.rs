@@ -21,7 +21,6 @@ mod player;
 mod report;
 mod schedule;
 mod script;
-mod script_error;
 mod speed;
 mod tally;
 
@@ -38,7 +37,6 @@ pub(super) use self::player::Player;
 pub use self::report::{ReplayReport, print_replay};
 pub use self::schedule::Order;
 pub use self::script::Script;
-pub use self::script_error::{BadScript, ScriptError};
 pub use self::speed::Speed;
 pub use self::tally::{ReasonCount, Unexpected};
 use super::error::{LoadError, PlanError};
