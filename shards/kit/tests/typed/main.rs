@@ -7,7 +7,6 @@ mod beside;
 mod compact;
 mod dates;
 mod encoding;
-mod first_ledger;
 mod history;
 mod ids;
 mod indexes;
