@@ -2,10 +2,8 @@ package assize
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 	"net/url"
 )
 
@@ -63,15 +61,13 @@ func Of(owner string) ListOption { return func(l *listing) { l.query.Set("of", o
 
 // List yields a domain's entities in no order. An error ends the sequence. The client's timeout applies to each page.
 //
-// The list is no snapshot. It has each entity once that exists from its start to its end. To keep that promise across
-// a failover, it holds the names that it has yielded in memory.
+// The list is no snapshot. It has each entity once that exists from its start to its end.
 func (c *Client) List(ctx context.Context, domain string, options ...ListOption) iter.Seq2[Entity, error] {
 	return func(yield func(Entity, error) bool) {
 		l := listing{client: c, path: "/v1/entities/" + url.PathEscape(domain), query: url.Values{}}
 		for _, option := range options {
 			option(&l)
 		}
-		seen := map[string]bool{}
 		for {
 			entities, err := l.nextPage(ctx)
 			if err != nil {
@@ -79,10 +75,6 @@ func (c *Client) List(ctx context.Context, domain string, options ...ListOption)
 				return
 			}
 			for _, entity := range entities {
-				if seen[entity.Name] {
-					continue
-				}
-				seen[entity.Name], l.restarts = true, 0
 				if !yield(entity, nil) {
 					return
 				}
@@ -94,34 +86,20 @@ func (c *Client) List(ctx context.Context, domain string, options ...ListOption)
 	}
 }
 
-// A listing walks over the pages. If a replica refuses its place, it begins again.
+// A listing walks over the pages.
 type listing struct {
 	client *Client
 	path   string
 	query  url.Values
-	// from gets 400 at a replica of release 0.2, unless that gave it since its start.
-	from string
-	// restarts counts the new beginnings since the last new entity.
-	restarts int
+	from   string
 }
 
-func (l *listing) nextPage(ctx context.Context) (entities []Entity, err error) {
-	for l.restarts <= listRestartsMax {
-		if entities, err = l.fetch(ctx); !errors.Is(err, errPlaceLost) {
-			return entities, err
-		}
-		l.from = ""
-		l.restarts++
-	}
-	return nil, errors.New("the list had to begin again too often")
-}
-
-func (l *listing) fetch(ctx context.Context) ([]Entity, error) {
+func (l *listing) nextPage(ctx context.Context) ([]Entity, error) {
 	var page struct {
 		Entities []Entity `json:"entities"`
 		Next     string   `json:"next"`
 	}
-	if l.query.Del("from"); l.from != "" {
+	if l.from != "" {
 		l.query.Set("from", l.from)
 	}
 	path := l.path
@@ -132,9 +110,6 @@ func (l *listing) fetch(ctx context.Context) ([]Entity, error) {
 		page.Entities, page.Next = nil, ""
 		return l.client.exchange(ctx, r, &page)
 	})
-	if l.from != "" && httpStatus(err) == http.StatusBadRequest {
-		return nil, errPlaceLost
-	}
 	l.from = page.Next
 	return page.Entities, err
 }
@@ -149,5 +124,3 @@ func (c *Client) read(ctx context.Context, path string, attempt func(context.Con
 	defer func() { <-c.reads }()
 	return c.retry(ctx, path, func(r request) error { return attempt(ctx, r) })
 }
-
-var errPlaceLost = errors.New("the replica does not know the place in the list")

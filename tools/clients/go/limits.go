@@ -33,14 +33,11 @@ const (
 	batchBytesMax  = 1 << 20
 	queuedMax      = 10_000
 
-	// Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt.
+	// A longer call goes in several requests, so that each fits into one attempt.
 	orderedEventsMax = 1000
 
 	// readsMax keeps a burst of reads from using up a replica's connections.
 	readsMax = 64
-
-	// listRestartsMax ends a list that never gets further, because its replicas keep restarting.
-	listRestartsMax = 8
 
 	// answerBytesMax bounds the memory for one answer or one outcome.
 	answerBytesMax = 256 << 20

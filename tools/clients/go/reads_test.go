@@ -25,13 +25,13 @@ func TestGet(t *testing.T) {
 	equal(t, err != nil && !errors.Is(err, ErrNotFound), true)
 }
 
-func TestListBeginsAgainWithoutRepeats(t *testing.T) {
+func TestListGoesOnAfterAFailover(t *testing.T) {
 	client := newReplica(t, func(w http.ResponseWriter, r *http.Request, n int, _ []Prepared) {
-		equal(t, r.URL.RawQuery, []string{"", "from=x&", "", "from=y&"}[n]+"kind=account")
-		w.WriteHeader([]int{200, 400, 200, 200}[n])
+		equal(t, r.URL.RawQuery, []string{"", "from=x&", "from=x&", "from=y&"}[n]+"kind=account")
+		w.WriteHeader([]int{200, 503, 200, 200}[n])
 		fmt.Fprint(w, []string{
 			`{"entities":[{"entity":"a"}],"next":"x"}`, "",
-			`{"entities":[],"next":"y"}`, `{"entities":[{"entity":"b"},{"entity":"a"}],"next":null}`,
+			`{"entities":[],"next":"y"}`, `{"entities":[{"entity":"b"}],"next":null}`,
 		}[n])
 	}).connect(t)
 	var names string

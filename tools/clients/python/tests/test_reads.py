@@ -23,9 +23,10 @@ def test_get_quotes_the_name_and_tells_absence_from_an_error(replica, client):
         client.get("bank", "a")
 
 
-def test_a_list_begins_again_without_repeats(replica, client):
-    replica.script = [page("ab", "1"), (400, {}), page("ba", "2"), page("", "3"), page("c", None)]
+def test_a_list_goes_on_after_a_failover(replica, client):
+    replica.script = [page("ab", "1"), (503, {}), page("", "2"), page("c", None)]
     assert [entity.name for entity in client.list("bank")] == ["a", "b", "c"]
+    assert [path.partition("from=")[2] for path in replica.paths] == ["", "1", "1", "2"]
 
 
 def test_a_stream_resumes_after_the_last_whole_event(replica, client):

@@ -22,8 +22,8 @@ export class Failover {
         this.#cluster = cluster;
     }
 
-    attempt(signal: AbortSignal, origin = this.#cluster.addresses.current): Attempt {
-        return { origin, signal, silenceMs: Math.min(SILENCE_MS * this.#growth, SILENCE_MS_MAX) };
+    attempt(signal: AbortSignal): Attempt {
+        return { origin: this.#cluster.addresses.current, signal, silenceMs: Math.min(SILENCE_MS * this.#growth, SILENCE_MS_MAX) };
     }
 
     succeeded(): void {
@@ -88,13 +88,14 @@ export class Scope {
     }
 }
 
-/** Repeats a task that changes nothing until a replica answers. The first attempt goes to `origin`, if given. */
-export async function retry<T>(cluster: Cluster, limits: Limits, task: (attempt: Attempt) => Promise<T>, origin?: string): Promise<T> {
+/** Repeats a task that changes nothing until a replica answers. */
+export async function retry<T>(cluster: Cluster, limits: Limits, task: (attempt: Attempt) => Promise<T>): Promise<T> {
     const scope = new Scope(cluster, limits);
     const failover = new Failover(cluster);
     try {
         return await cluster.gate.run(scope.signal, async () => {
-            for (let attempt = failover.attempt(scope.signal, origin); ; attempt = failover.attempt(scope.signal)) {
+            for (;;) {
+                const attempt = failover.attempt(scope.signal);
                 scope.signal.throwIfAborted();
                 try {
                     return await task(attempt);

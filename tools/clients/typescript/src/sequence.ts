@@ -6,7 +6,7 @@ import { type Limits, Scope } from "./failover.js";
 import type { Draft } from "./prepared.js";
 import { onAbort } from "./waiting.js";
 
-/** Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt. */
+/** A longer call goes in several requests, so that each fits into one attempt. */
 const REQUEST_EVENTS_MAX = 1000;
 
 /** Submits events in their order. An entry that is `NotApplied` already keeps its place among the endings. */

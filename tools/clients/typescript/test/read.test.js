@@ -24,12 +24,12 @@ test("more reads than connections all end, also when some are aborted in the que
     assert.deepEqual(results, reads.map((_, n) => (n % 2 ? "stop" : 1n)));
 });
 
-test("a list restarts when the replica forgets its page, and repeats no entity", async (t) => {
+test("a list goes on after a failover", async (t) => {
     const page = (names, next) => ({ entities: names.map((entity) => ({ entity, state: 1 })), next });
-    const pages = [page(["a"], "old"), undefined, page(["b", "a"], "new"), page(["c"], null)];
-    const { client, requests } = await connect(t, ({ response, count }) => pages[count - 1] ?? problem(response, 400));
+    const pages = [page(["a"], "x"), undefined, page(["b"], "y"), page(["c"], null)];
+    const { client, requests } = await connect(t, ({ response, count }) => pages[count - 1] ?? problem(response, 503));
     assert.deepEqual((await collect(client.list("bank", { kind: "k" }))).map(({ entity }) => entity), ["a", "b", "c"]);
-    assert.deepEqual(requests.map(({ url }) => url.search), ["?kind=k", "?kind=k&from=old", "?kind=k", "?kind=k&from=new"]);
+    assert.deepEqual(requests.map(({ url }) => url.search), ["?kind=k", "?kind=k&from=x", "?kind=k&from=x", "?kind=k&from=y"]);
 });
 
 test("the stream resumes after the last whole event or heartbeat", async (t) => {

@@ -9,7 +9,7 @@ from urllib.parse import quote, urlencode
 
 import msgspec
 
-from ._errors import Refused, TimedOut
+from ._errors import Refused
 from ._events import Event, Reader
 from ._failover import Broken, Retry
 from ._results import Entity
@@ -130,36 +130,16 @@ class Entities:
     async def pages(
         self, domain: str, kind: str | None, read: Reader, of: str | None, seconds: float
     ) -> AsyncGenerator[list[Entity], None]:
-        """If a replica of release 0.2 refuses the place, the walk begins again, and skips what it gave."""
-        path, seen = f"/v1/entities/{quote(domain, safe='')}", set[str]()
+        path = f"/v1/entities/{quote(domain, safe='')}"
         query = {name: value for name, value in (("kind", kind), ("of", of)) if value is not None}
-        place: str | None = None
-        depth, deepest, due = 0, 0, time.monotonic() + seconds
         while True:
-            # Only a page beyond the deepest one is progress, or walks that keep beginning again would never end.
-            if time.monotonic() >= due:
-                raise TimedOut("the list had to begin again too often")
-            page, resumed = await self._transport.persist(partial(self._page, path, query, place), due - time.monotonic())
-            depth = depth + 1 if resumed else 1
-            if fresh := [entity for entity in page.entities if entity.name not in seen]:
-                seen.update(entity.name for entity in fresh)
-                yield fresh if read is None else [msgspec.structs.replace(entity, state=read(entity.state)) for entity in fresh]
+            page = await self._transport.persist(partial(self._page, f"{path}?{urlencode(query, quote_via=quote)}"), seconds)
+            if found := page.entities:
+                yield found if read is None else [msgspec.structs.replace(entity, state=read(entity.state)) for entity in found]
             if page.next is None:
                 return
-            place = page.next
-            if fresh or depth > deepest:
-                deepest, due = max(deepest, depth), time.monotonic() + seconds
+            query["from"] = page.next
 
-    async def _page(self, path: str, query: dict[str, str], place: str | None, retry: Retry) -> tuple[_Page, bool]:
-        async def fetch(parameters: dict[str, str]) -> _Page:
-            return _read_page(await self._transport.request(retry, f"{path}?{urlencode(parameters, quote_via=quote)}"))
-
+    async def _page(self, path: str, retry: Retry) -> _Page:
         async with self._turns:
-            if place is not None:
-                try:
-                    return await fetch({**query, "from": place}), True
-                except Refused as refusal:
-                    # The replica has restarted since it gave that place.
-                    if refusal.http_status != 400:
-                        raise
-            return await fetch(query), False
+            return _read_page(await self._transport.request(retry, path))

@@ -7,7 +7,7 @@ from ._failover import Broken, Retry, jitter
 from ._sender import RETRY_PAUSE_S, Sender
 from ._transport import Transport
 
-# Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt.
+# A longer call goes in several requests, so that each fits into one attempt.
 _EVENTS_MAX = 1000
 
 

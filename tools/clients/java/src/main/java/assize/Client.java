@@ -185,7 +185,7 @@ public final class Client implements AutoCloseable {
         return stream(domain, filter).toList();
     }
 
-    /** Does {@link #list(String, Filter)} page by page, and keeps only the names in memory. */
+    /** Does {@link #list(String, Filter)} page by page. */
     public Stream<Entity> stream(String domain, Filter filter) {
         return reads.stream(domain, filter, timeout);
     }

@@ -3,13 +3,11 @@ package assize;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Stream;
 import okhttp3.HttpUrl;
 
@@ -91,15 +89,11 @@ final class Reads {
         return name;
     }
 
-    /** If a replica of release 0.2 refuses the place, the walk begins again, and skips what it gave. */
+    /** Walks over the pages of a list. */
     private final class Walk {
         private final String domain;
         private final Filter filter;
-        private final Set<String> seen = new HashSet<>();
         private String next;
-        private int pages;
-        /** Only a page beyond these counts as progress. Else a list that always breaks off would never time out. */
-        private int pagesMost;
         private boolean done;
 
         Walk(String domain, Filter filter) {
@@ -112,16 +106,10 @@ final class Reads {
             if (done) {
                 return null;
             }
-            List<Entity> fresh = List.of();
-            while (!done && fresh.isEmpty() && pages <= pagesMost) {
-                JsonNode page = cluster.persist(deadline, (address, retry) -> read(address, retry, deadline));
-                fresh = Json.stream(page.path("entities")).map(Entity::from).filter(entity -> seen.add(entity.name())).toList();
-                next = page.path("next").textValue();
-                done = next == null;
-                pages++;
-            }
-            pagesMost = Math.max(pages, pagesMost);
-            return fresh;
+            JsonNode page = cluster.persist(deadline, (address, retry) -> read(address, retry, deadline));
+            next = page.path("next").textValue();
+            done = next == null;
+            return Json.stream(page.path("entities")).map(Entity::from).toList();
         }
 
         private JsonNode read(HttpUrl address, Retry retry, Deadline deadline) throws Unavailable {
@@ -129,13 +117,7 @@ final class Reads {
             addParameter(url, "kind", filter.kind);
             addParameter(url, "of", filter.owner);
             addParameter(url, "from", next);
-            Reply reply = cluster.request(address, url.build(), null, retry, deadline);
-            if (next != null && reply.isMalformed()) {
-                next = null;
-                pages = 0;
-                throw cluster.fail(address, "it no longer knows the page", false, null);
-            }
-            return reply.orThrow();
+            return cluster.request(address, url.build(), null, retry, deadline).orThrow();
         }
 
         private static void addParameter(HttpUrl.Builder url, String name, String value) {

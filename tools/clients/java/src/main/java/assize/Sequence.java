@@ -6,7 +6,7 @@ import java.util.List;
 
 /** Sends submissions in their order, in requests of their own, one after the other. */
 final class Sequence {
-    /** Before version 8 of the engine each ordered event may cost a round trip, so more may never fit into one attempt. */
+    /** A longer call goes in several requests, so that each fits into one attempt. */
     static final int EVENTS_MAX = 1_000;
 
     private final Cluster cluster;

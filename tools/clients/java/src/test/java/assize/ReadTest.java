@@ -75,16 +75,13 @@ class ReadTest {
     }
 
     @Test
-    void aListStartsAgainAfterAFailover() throws Exception {
+    void aListGoesOnAfterAFailover() throws Exception {
         var list = client.listAsync("bank", Filter.all().kind("account"));
         replica.take().answer(200, "{'entities':[{'entity':'a'}],'next':'x'}");
         replica.take().answer(503, "{}");
         var elsewhere = replica.take();
         assertEquals("kind=account&from=x", elsewhere.query());
-        elsewhere.answer(400, "{}");
-        var again = replica.take();
-        assertEquals("kind=account", again.query());
-        again.answer(200, "{'entities':[{'entity':'a'}],'next':'y'}");
+        elsewhere.answer(200, "{'entities':[],'next':'y'}");
         replica.take().answer(200, "{'entities':[{'entity':'b'}],'next':null}");
         assertEquals(List.of("a", "b"), list.join().stream().map(Entity::name).toList());
     }
