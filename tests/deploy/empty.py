@@ -65,12 +65,11 @@ def a_held_replica_stays_up_and_says_why(folder):
         shop.start(0, "--hold")
         shop.await_words(0, "ended with code 4")
         assert shop.request(0, "/healthz")[0] == 200
-        # H5. The released tools go on to the next replica only if the answer is no problem document.
-        for agent, kind in [("assize/0.2.0", "text/plain"), ("assize/0.3.0", "application/problem+json")]:
-            with closing(HTTPConnection("127.0.0.1", shop.port(0))) as connection:
-                connection.request("GET", "/v1/status", headers={"User-Agent": agent})
-                answer = connection.getresponse()
-                assert (answer.status, answer.getheader("Content-Type")) == (503, kind)
+        # H5
+        with closing(HTTPConnection("127.0.0.1", shop.port(0))) as connection:
+            connection.request("GET", "/v1/status")
+            answer = connection.getresponse()
+            assert (answer.status, answer.getheader("Content-Type")) == (503, "application/problem+json")
         shop.running[0].terminate()
         assert shop.running.pop(0).wait() == 4
 

@@ -6,15 +6,6 @@ from .fleet import HOSTS, Fleet, write_script
 from .shop import PROGRAMS
 
 A, B, C, D, E = HOSTS
-# Its `install` has no --restart, and asks nobody.
-RELEASE_0_3 = """#!/bin/sh
-case $* in
-    *--restart*) exit 2 ;;
-    "install --help") echo "Usage: assize install [OPTIONS] <BUNDLE>" ;;
-    install*) exec /opt/assize "$@" --restart now ;;
-    *) exec /opt/assize "$@" ;;
-esac
-"""
 
 
 def need_restart(fleet):
@@ -24,7 +15,6 @@ def need_restart(fleet):
 def f7_no_host_restarts_beside_one_that_is_unknown(folder):
     with Fleet(folder) as fleet:
         fleet.found(3)
-        write_script(folder / B / "bin/assize", RELEASE_0_3)
         fleet.edit(f':{fleet.port + 4}"', f':{fleet.port + 6}"')
         (folder / C / "unreachable").touch()
         said = fleet.apply("--wait", 1, code=1)

@@ -62,7 +62,7 @@ export function withoutOwn(cluster, problem, silent_ms) {
   return { ...cluster, replicas: cluster.replicas.map((replica) => (own(replica) ? lost(replica) : replica)) };
 }
 
-/** The replicas that vote. One of an earlier release tells no role, and all of its cluster do. */
+/** The replicas that vote. */
 export function voters(cluster) {
   return cluster.replicas.filter((replica) => replica.role !== "learner");
 }

@@ -23,7 +23,6 @@ use tokio::time::timeout;
 
 use crate::Faces;
 use crate::guard::Acting;
-use crate::sorted::sorted;
 use crate::status::{status_for, withhold};
 
 /// What is known of the others.
@@ -57,7 +56,7 @@ pub(crate) async fn cluster(Acting(faces, caller): Acting) -> Json<ClusterStatus
         let is_learner = list.as_ref().is_some_and(|list| !list.summary().voters.has(ReplicaId(replica)));
         let role = if is_learner { Role::Learner } else { Role::Voter };
         if replica == own {
-            let Json(status) = sorted(&status_for(&faces, &caller));
+            let status = serde_json::to_value(status_for(&faces, &caller)).expect("a status is JSON");
             return ReplicaSeen {
                 replica,
                 role,

@@ -9,19 +9,18 @@ use axum::extract::{Path, State};
 use serde_json::Value;
 
 use crate::notation::{domain_name, domain_of};
-use crate::sorted::sorted;
 use crate::{Faces, Problem};
 
 pub(crate) async fn describe(
     State(faces): State<Faces>,
     path: Result<Path<String>, PathRejection>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<DomainAnswer>, Problem> {
     let Path(name) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let domains: &DomainRegistry = &faces.domains();
     let id: DomainId = domain_of(domains, &DomainName::Name(name))?;
     let versions: Vec<u16> = domains.iter().filter(|known| known.id() == id).map(Domain::version).collect();
     let newest = domains.newest_of(id);
-    Ok(sorted(&DomainAnswer {
+    Ok(Json(DomainAnswer {
         name: domain_name(domains, id),
         id: id.0,
         versions,

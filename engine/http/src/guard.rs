@@ -23,7 +23,6 @@ use crate::hosts::Reached;
 use crate::needs::{Needs, ROUTES};
 use crate::notation::{domain_name, public_domains};
 use crate::shares::Shares;
-use crate::sorted::sorted;
 use crate::status::leader_of;
 use crate::{Faces, Problem};
 
@@ -224,7 +223,7 @@ impl FromRequestParts<Faces> for Acting {
 }
 
 /// `GET /v1/whoami`: the caller, and the little that every tool must know of the replica.
-pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
+pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<assize_api::Caller> {
     // Without a leader the answer still comes, with this replica's own time.
     if faces.board.read().control.leader > 0 {
         let _ = timeout(CLOCK_WITHIN, faces.gateway.hear_clock()).await;
@@ -233,7 +232,7 @@ pub(crate) async fn whoami(Acting(faces, caller): Acting) -> Json<Value> {
     let domains = faces.domains();
     let may: Vec<String> = caller.may.iter().map(|right| right.name(&domains)).collect();
     let places = faces.bulletin.read().places;
-    sorted(&assize_api::Caller {
+    Json(assize_api::Caller {
         addresses: places
             .values()
             .filter_map(crate::Place::http)

@@ -97,7 +97,6 @@ mod server;
 mod shares;
 mod silence;
 mod sites;
-mod sorted;
 mod sources;
 mod stamps;
 mod status;

@@ -14,7 +14,6 @@ use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query};
 use serde::Deserialize;
-use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
@@ -23,7 +22,6 @@ use crate::entities::entity_answer;
 use crate::guard::Acting;
 use crate::notation::{domain_of, entity_name, entity_of};
 use crate::scan_request::is_by_index;
-use crate::sorted::sorted;
 use crate::{Cursor, Faces, GatewayError, Problem};
 
 /// One step of a walk over a shard, from a place on: entities with their states where they are at rest, their places,
@@ -60,12 +58,12 @@ pub(crate) async fn list(
     path: Result<Path<String>, PathRejection>,
     query: Result<Query<ListQuery>, QueryRejection>,
     Query(parameters): Query<Vec<(String, String)>>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<EntityPage<EntityAnswer>>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let domain = domain_of(&faces.domains(), &DomainName::Name(domain))?;
     if is_by_index(&parameters) {
         let page = crate::queries::scan_by(&faces, domain, parameters).await?;
-        return Ok(sorted(&EntityPage { after: page.after, entities: page.entities, next: page.next }));
+        return Ok(Json(EntityPage { after: page.after, entities: page.entities, next: page.next }));
     }
     let Query(ListQuery { of, kind, from, prefix, limit }) =
         query.map_err(|error| Problem::malformed(error.body_text()))?;
@@ -81,7 +79,7 @@ pub(crate) async fn list(
     timeout(within, page(&faces, cursor, limit.map_or(usize::MAX, |limit| limit.get() as usize)))
         .await
         .map_err(|_| Problem::unanswered(within))?
-        .map(|page| sorted(&page))
+        .map(Json)
 }
 
 /// A misspelt kind would give an empty list, which looks like an answer.

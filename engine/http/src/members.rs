@@ -17,7 +17,6 @@ use tokio::time::timeout;
 
 use crate::asking::Asking;
 use crate::order_problems::MembersProblem;
-use crate::sorted::sorted;
 use crate::status::leader_of;
 use crate::whole::{Named, Whole, number, perhaps_number, read};
 use crate::{Faces, Problem};
@@ -148,20 +147,20 @@ fn address(text: &str) -> Result<Address, String> {
     parsed.map(Address::from).ok_or_else(|| format!("{text:.300}: {expected}"))
 }
 
-pub(crate) async fn list(State(faces): State<Faces>) -> Json<Value> {
-    sorted(&shown(&faces))
+pub(crate) async fn list(State(faces): State<Faces>) -> Json<Members> {
+    Json(shown(&faces))
 }
 
 pub(crate) async fn change(
     State(faces): State<Faces>,
     body: Result<Json<Whole<Order>>, JsonRejection>,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<Members>, Problem> {
     let wanted: Wanted = read(body)?.wanted().map_err(Problem::malformed)?;
     let under_way =
         || Problem::members(MembersProblem::Refused, assize_node::ListRefused::UnderWay.to_string());
     let answer = faces.changing.ask(wanted).ok_or_else(under_way)?;
     match timeout(faces.limits.request_timeout, answer).await {
-        Ok(Ok(answer)) => answer.map(|()| sorted(&shown(&faces))),
+        Ok(Ok(answer)) => answer.map(|()| Json(shown(&faces))),
         Ok(Err(_)) | Err(_) => {
             let detail = "the replica does not say how it ended: order it again";
             Err(Problem::members(MembersProblem::Undecided, detail.to_owned()))

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use assize_api::PurgeAnswer;
-use assize_wire::{EngineVersion, Slot};
+use assize_wire::Slot;
 use axum::Json;
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
@@ -36,8 +36,6 @@ pub(crate) async fn purge(
         Ok(false)
     } else if readings.control.chosen == 0 {
         Ok(true)
-    } else if readings.control.engine < EngineVersion::V8.0.into() {
-        Err("a purge needs version 8 of the engine: run `assizectl upgrade`".to_owned())
     } else {
         (faces.purge)(Slot(slot))
     };

@@ -10,7 +10,7 @@ use assize_domain::{Domain, Payload, TransactionReason};
 use assize_node::access::is_inspection;
 use assize_wire::event::{Event, encode_event};
 use assize_wire::outcome::Status;
-use assize_wire::{DomainId, EngineVersion, EntityId, EventKey, Slot, StreamTime};
+use assize_wire::{DomainId, EntityId, EventKey, Slot, StreamTime};
 use axum::Json;
 use axum::body::Bytes;
 use axum::http::HeaderMap;
@@ -24,7 +24,6 @@ use crate::gateway::Order;
 use crate::guard::Acting;
 use crate::notation::{domain_name, domain_of, entity_of, event_of, inspected, inspection_of};
 use crate::scan_request::{Origin, ScanRequest, cursor_of};
-use crate::sorted::sorted;
 use crate::{After, Faces, Problem};
 
 #[derive(Deserialize)]
@@ -42,7 +41,7 @@ pub(crate) async fn query(
     Acting(faces, _): Acting,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Json<Value>, Problem> {
+) -> Result<Json<QueryResult>, Problem> {
     if !is_json(&headers) {
         return Err(Problem::not_json());
     }
@@ -60,7 +59,7 @@ pub(crate) async fn query(
         (None, None, Some(names)) => asker.entities(&names).await?,
         _ => return Err(Problem::malformed("a query has one of `event`, `scan` and `entities`".to_owned())),
     };
-    Ok(sorted(&result))
+    Ok(Json(result))
 }
 
 /// The page that these parameters of a list ask for.
@@ -185,9 +184,9 @@ impl Asker<'_> {
                 }
             }
         };
-        let read = timeout(within, read).await.map_err(|_| match self.knows_engine() {
-            true => Problem::unanswered(within).with_cause(self.faces),
-            false => Problem::not_ready_at(self.faces, &self.faces.board.read()),
+        let read = timeout(within, read).await.map_err(|_| match self.is_catching_up() {
+            true => Problem::not_ready_at(self.faces, &self.faces.board.read()),
+            false => Problem::unanswered(within).with_cause(self.faces),
         })??;
         let needs_log = [ReachReason::SeveralHomes, ReachReason::NoQuery].map(ReachReason::number);
         match read {
@@ -200,8 +199,7 @@ impl Asker<'_> {
 
     /// A rule that hangs stops one replica outside the log, and all of them in it (D8).
     async fn try_outside_log(&self, query: &Payload) -> Result<(), Problem> {
-        let runs_queries = self.faces.board.read().control.engine >= EngineVersion::V8.0.into();
-        if self.consistency != ReadConsistency::Verified || !runs_queries {
+        if self.consistency != ReadConsistency::Verified {
             return Ok(());
         }
         let within = self.faces.limits.request_timeout;
@@ -218,23 +216,18 @@ impl Asker<'_> {
         }
     }
 
-    /// Whether this replica can tell if the cluster runs queries. One that has just started shows an early version of
-    /// the engine until it has caught up.
-    fn knows_engine(&self) -> bool {
+    fn is_catching_up(&self) -> bool {
         let readings = self.faces.board.read();
-        readings.is_ready() || readings.control.engine >= EngineVersion::V8.0.into()
+        !readings.is_readable() && !readings.is_quarantined()
     }
 
     /// Without the log, if that may be.
     async fn read(&self, query: &NewEvent) -> Result<Option<EntityRead>, Problem> {
         let (faces, mut bytes) = (self.faces, Vec::new());
-        // A guess would send the query through the log, where it takes a key.
-        while self.consistency != ReadConsistency::Verified && !self.knows_engine() {
+        while self.consistency != ReadConsistency::Verified && self.is_catching_up() {
             sleep(LOOKED_AGAIN_AFTER).await;
         }
         match self.consistency {
-            // A leader of an earlier release closes the connection on a query.
-            _ if faces.board.read().control.engine < EngineVersion::V8.0.into() => Ok(None),
             ReadConsistency::Verified => Ok(None),
             ReadConsistency::Linearizable => {
                 faces.gateway.query(query.clone()).await.map(Some).map_err(Problem::of_gateway)

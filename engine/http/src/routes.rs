@@ -100,12 +100,11 @@ async fn submit(Acting(faces, caller): Acting, head: Parts, body: Bytes) -> Resp
 
 /// The routes of a replica that is between two starts.
 pub(crate) fn restarting(limits: crate::HttpLimits, why: Arc<Mutex<Option<String>>>) -> Router {
-    let not_ready = move |headers: HeaderMap| {
+    let not_ready = move || {
         let why: Option<String> = why.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let problem: Problem =
             why.map_or(Problem::not_ready(false), |why| Problem::new(503, "Not ready", why));
-        let plain = [(header::CONTENT_TYPE, "text/plain")];
-        std::future::ready((expects_closed_port(&headers).then_some(plain), problem))
+        std::future::ready(problem)
     };
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
@@ -116,13 +115,6 @@ pub(crate) fn restarting(limits: crate::HttpLimits, why: Arc<Mutex<Option<String
             crate::bounded::drop_body(limits, body).await;
             front::fresh(next.run(Request::from_parts(head, Body::empty())).await)
         }))
-}
-
-/// The tools up to 0.2 met a closed port while a replica started. A problem document ends their search for the leader,
-/// but they pass over any other answer.
-fn expects_closed_port(headers: &HeaderMap) -> bool {
-    let agent: &[u8] = headers.get(header::USER_AGENT).map_or(b"", |agent| agent.as_bytes());
-    ["assize/0.1.", "assize/0.2.", "assizectl/0.1."].iter().any(|old| agent.starts_with(old.as_bytes()))
 }
 
 /// D7: it fails only while a rule hangs, which no replica gets over by itself.

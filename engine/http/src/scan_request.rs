@@ -1,7 +1,6 @@
 //! The request for a page of an index, and the `next` that keeps it (U32).
 //!
-//! A cursor is the last entry of its page, a dot, and the request; both are in base64. One of an earlier release is
-//! only the entry, so its caller repeats the request.
+//! A cursor is the last entry of its page, a dot, and the request; both are in base64.
 
 use std::num::NonZeroU32;
 
@@ -76,12 +75,14 @@ impl ScanRequest {
 
     /// The whole request: what the caller says, and what its cursor keeps.
     pub(crate) fn resolve(mut self, origin: &Origin, reach: &dyn Reach) -> Result<IndexScan, Problem> {
-        let cursor = self.from.take().unwrap_or_default();
-        let kept = read_cursor(&cursor, origin).map_err(|why| Problem::malformed(why.to_owned()))?;
+        let Some(cursor) = self.from.take().filter(|cursor| !cursor.is_empty()) else {
+            return Ok(self.over(IndexScan::default()));
+        };
+        let kept = read_cursor(&cursor, origin).ok_or_else(|| {
+            let why = "`from` is no `next` that this cluster gave for this domain: begin the list again";
+            Problem::malformed(why.to_owned())
+        })?;
         let asked = self.over(kept.clone());
-        if !holds_request(&cursor) {
-            return Ok(asked);
-        }
         // Clients lower the limit from page to page.
         let kept = IndexScan { limit: asked.limit, ..kept };
         // By their bytes, because one value has several spellings: 7 and "7", or a date and its last nanosecond.
@@ -133,17 +134,12 @@ fn holds_request(cursor: &str) -> bool {
     cursor.contains(DOT)
 }
 
-fn read_cursor(cursor: &str, origin: &Origin) -> Result<IndexScan, &'static str> {
-    let Some((entry, kept)) = cursor.split_once(DOT) else {
-        let from = URL_SAFE_NO_PAD.decode(cursor).map_err(|_| "`from` is no `next` of an index")?;
-        return Ok(IndexScan { from, ..IndexScan::default() });
-    };
-    let from = URL_SAFE_NO_PAD.decode(entry).ok().filter(|entry| !entry.is_empty());
-    let kept = URL_SAFE_NO_PAD.decode(kept).ok().and_then(|json| serde_json::from_slice::<Kept>(&json).ok());
-    let (from, Kept { index, kind, equal, after, until, reverse, limit, origin: _ }) = from
-        .zip(kept.filter(|kept| kept.origin == *origin))
-        .ok_or("`from` is no `next` that this cluster gave for this domain: begin the list again")?;
-    Ok(IndexScan { index, kind, equal, after, until, reverse, limit, from })
+fn read_cursor(cursor: &str, origin: &Origin) -> Option<IndexScan> {
+    let (entry, kept) = cursor.split_once(DOT)?;
+    let from = URL_SAFE_NO_PAD.decode(entry).ok().filter(|entry| !entry.is_empty())?;
+    let kept: Kept = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(kept).ok()?).ok()?;
+    let Kept { origin: given_by, index, kind, equal, after, until, reverse, limit } = kept;
+    (given_by == *origin).then_some(IndexScan { index, kind, equal, after, until, reverse, limit, from })
 }
 
 /// Base64 for URLs has no such letter.

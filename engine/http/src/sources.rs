@@ -5,13 +5,11 @@ use assize_wire::ShardId;
 use assize_wire::source::SourceState;
 use assize_wire::version::ENGINE;
 use axum::Json;
-use serde_json::Value;
 
 use crate::guard::Acting;
-use crate::sorted::sorted;
 use crate::{Problem, listing};
 
-pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Value>, Problem> {
+pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Sources>, Problem> {
     // Before the walk, so that the list is at least as new as this slot.
     let readings = faces.board.read();
     if !readings.is_readable() {
@@ -29,5 +27,5 @@ pub(crate) async fn list(Acting(faces, _): Acting) -> Result<Json<Value>, Proble
             })
         }));
     }
-    Ok(sorted(&Sources { slot: readings.control.published, sources }))
+    Ok(Json(Sources { slot: readings.control.published, sources }))
 }

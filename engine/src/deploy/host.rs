@@ -1,5 +1,4 @@
-//! One host, asked by `ssh`. The operator's machine needs no other port of it. The questions use only what release 0.3
-//! has, too.
+//! One host, asked by `ssh`. The operator's machine needs no other port of it.
 
 use std::io::{self, Read, Write};
 use std::process::{Command, Stdio};
@@ -26,8 +25,6 @@ pub(super) struct Host {
 /// What is on a host now. A bundle may be about to change it.
 pub(super) struct Installed {
     has_process: bool,
-    /// Whether `install` has `--restart`. Release 0.3 restarts whenever it needs to.
-    can_spare_replica: bool,
     /// Empty if there is none.
     configuration: toml::Table,
 }
@@ -52,13 +49,9 @@ impl Host {
 
     /// False if the bundle needs a restart that is not allowed. Nothing has changed then.
     pub(super) fn install(&self, bundle: &str, may_restart: bool) -> Result<bool, Failure> {
-        let option: &str = match (self.installed(ANSWERED_WITHIN)?.can_spare_replica, may_restart) {
-            (true, true) => " --restart now",
-            (true, false) => " --restart never",
-            (false, true) => "",
-            (false, false) => return Ok(false),
-        };
-        let answer = self.run(&format!("{} install -{option}", self.as_root()), bundle, INSTALLED_WITHIN)?;
+        let restart = if may_restart { "now" } else { "never" };
+        let line = format!("{} install - --restart {restart}", self.as_root());
+        let answer = self.run(&line, bundle, INSTALLED_WITHIN)?;
         if answer.code != Some(0) && answer.errors.contains(NEEDS_RESTART) {
             return Ok(false);
         }
@@ -94,13 +87,12 @@ impl Host {
         let answer: Answer = self.run(&line, "", within)?.or_failure(&format!("ssh to {}", self.name))?;
         let unclear =
             || Failure(Exit::Internal, format!("{} does not say whether its replica runs", self.name));
-        let [help, process, configuration] = answer.output.splitn(3, BETWEEN).collect::<Vec<&str>>()[..]
+        let [_help, process, configuration] = answer.output.splitn(3, BETWEEN).collect::<Vec<&str>>()[..]
         else {
             return Err(unclear());
         };
         Ok(Installed {
             has_process: process.trim().parse::<u32>().map_err(|_| unclear())? != 0,
-            can_spare_replica: help.contains("--restart"),
             configuration: configuration.parse().unwrap_or_default(),
         })
     }

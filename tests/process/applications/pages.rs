@@ -46,8 +46,6 @@ fn u32_the_next_of_an_index_keeps_its_request() {
     for scan in [json!({"from": from}), repeated] {
         assert_eq!(urgencies(&query(&engine, json!({"domain": "tickets", "scan": scan}))), json!([6, 5]));
     }
-    let (released, _) = from.split_once('.').unwrap();
-    assert_eq!(urgencies(&list(&engine, &format!("{REQUEST}&from={released}"))), json!([6, 5]));
 
     for other in ["index=other", "kind=other", "equal=2", "after=1", "until=9", "reverse=false"] {
         let refused = list(&engine, &format!("from={from}&{other}"));

@@ -182,7 +182,7 @@ impl Core {
     }
 
     /// Takes an event in that must take effect after others. Events that are taken in with the same `now` have the same
-    /// deadline, and can follow each other in one request. Before version 8 one shard must own their keys.
+    /// deadline, and can follow each other in one request.
     ///
     /// If one of the others ends without a decision, since nobody answers, its deadline passed or there is no room
     /// for its key, this one is not sent any more, and ends as [`Outcome::Unknown`].
@@ -634,10 +634,9 @@ impl Core {
     /// comes back when that one is sent the same way, or decided. Also says whether the credit is used up, and
     /// whether an event relies on the order.
     fn fill_request(&mut self, at: usize, room: usize, now: Tick) -> (Vec<u64>, bool, bool) {
-        let (is_idle, reads_heads, is_whole) =
-            self.lanes[at].ready().map_or((false, false, false), |session| {
-                (session.credit_left() == session.credit(), session.reads_heads(), session.keeps_order())
-            });
+        let session = self.lanes[at].ready();
+        let is_idle = session.as_ref().is_some_and(|session| session.credit_left() == session.credit());
+        let is_whole = session.is_some_and(|session| session.keeps_order());
         self.requests += 1;
         let first_sent = FirstSent { at: now, time: self.clock.now(now), decided: self.decided };
         let safe = self.safe_deadlines(now);
@@ -660,11 +659,6 @@ impl Core {
                 continue;
             }
             let members: u32 = event.members;
-            if members > 0 && !reads_heads {
-                // Such a program leads only under an engine without transactions, so no copy has taken effect.
-                self.complete(ticket, Outcome::Answered(crate::transaction::not_yet(members)));
-                continue;
-            }
             // A transaction above the credit goes by itself, once nothing is unanswered.
             if tickets.len() + members as usize >= room && !(is_idle && tickets.is_empty()) {
                 self.lanes[at].queue.push_front(ticket);

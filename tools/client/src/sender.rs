@@ -75,7 +75,7 @@ impl Sender {
 
     /// Queues an event that takes its number only if it ends for good. No room for an entity refuses it as `full`.
     /// With a `key` and its deadline it is also a duplicate of whatever was submitted under that key. A conflict, a
-    /// full table of keys or a passed deadline then refuse it, too. It needs version 8 of the engine.
+    /// full table of keys or a passed deadline then refuse it, too.
     ///
     /// # Errors
     /// The payload is too long: the limit is 32 bytes lower than that of other events.

@@ -100,7 +100,7 @@ impl Core {
                 let parsed = events_in(&pending.bytes).skip((pending.members > 0).into());
                 let before = sequence.push(ticket, parsed, event.key, domains);
                 if event.key.is_none() {
-                    // Events of one shard ask no other, and can follow each other in one request before version 8, too.
+                    // Events of one shard ask no other.
                     let nearest = before.first().and_then(|nearest| self.pending.events.get(nearest.0));
                     let follows = nearest.filter(|nearest| !nearest.key_drawn).map(|nearest| nearest.shard);
                     let shard = follows.unwrap_or(pending.via);

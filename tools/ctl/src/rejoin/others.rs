@@ -43,7 +43,7 @@ impl Others {
         Ok(Others { each, replica, cluster: agreed.cluster.to_string() })
     }
 
-    /// The newest list of each that has one. A replica of an earlier release has none.
+    /// The newest list of each that has one.
     pub(super) fn lists(&self) -> impl Iterator<Item = ChosenList> {
         self.each.iter().filter_map(|(_, other)| {
             let told =

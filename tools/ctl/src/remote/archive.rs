@@ -7,8 +7,7 @@ use crate::print::utc;
 
 /// Nothing if no replica has an archive.
 pub(super) fn notes(seen: &ClusterStatus) -> Vec<String> {
-    let Some(published) = seen.replicas.iter().filter_map(|replica| published_by(replica.current()?)).max()
-    else {
+    let Some(published) = reports(seen).map(|report| report.published_slot).max() else {
         return Vec::new();
     };
     let best = reports(seen).max_by_key(|report| (report.restorable_slot, report.proven_at_ms));
@@ -42,14 +41,4 @@ pub(super) fn damage(seen: &ClusterStatus) -> Option<&String> {
 
 fn reports(seen: &ClusterStatus) -> impl Iterator<Item = &BackupStatus> {
     seen.replicas.iter().filter_map(|replica| replica.current()?.backup.as_ref())
-}
-
-/// A replica of release 0.3.0 does not say which of its slots had events.
-fn published_by(status: &assize_api::Status) -> Option<u64> {
-    let backup = status.backup.as_ref()?;
-    Some(if backup.published_slot == 0 && backup.slot > 0 {
-        status.slots.published
-    } else {
-        backup.published_slot
-    })
 }

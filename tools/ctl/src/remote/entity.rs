@@ -30,11 +30,7 @@ pub(crate) fn get(
         Consistency::Local => cluster.document(&path)?,
         // Somebody may have to be elected first.
         Consistency::Linearizable => cluster.document_in_time(&path)?,
-        Consistency::Verified => match cluster.post(&entity, b"") {
-            // A replica of an earlier version puts the event into the log when it is only to read.
-            Err(Ended::Problem { status: 405, .. }) => cluster.document_in_time(&path)?,
-            verified => verified?,
-        },
+        Consistency::Verified => cluster.post(&entity, b"")?,
     };
     let state: Received<EntityAnswer> = cluster.typed(&state)?;
     printer.answer(&state, || text(&state))?;

@@ -155,7 +155,7 @@ impl Cluster {
         Err(not_now.unwrap_or(Ended::Unanswered(said)))
     }
 
-    /// Where a replica says who it is. The status needs a right, and the first release has nothing else.
+    /// Where a replica says who it is. With TLS the status needs a right.
     fn about(&self) -> &'static str {
         if self.web.identity().is_some() { "/v1/whoami" } else { "/v1/status" }
     }
@@ -236,9 +236,9 @@ impl Cluster {
     }
 
     fn document_of(&self, address: &str, path: &str, within: Duration) -> Result<Value, Failure> {
-        let mut document: Value = fetch(&self.web, address, path, within)?;
+        let document: Value = fetch(&self.web, address, path, within)?;
         if path == "/v1/cluster" {
-            self.leave_strangers_out(&mut document)?;
+            self.keep_to(one_cluster::cluster_of_viewer(&document))?;
         }
         Ok(document)
     }

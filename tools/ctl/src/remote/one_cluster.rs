@@ -76,41 +76,24 @@ impl Cluster {
         }
     }
 
-    /// The first cluster that is named is the command's. A replica of the first release may name none.
+    /// The first cluster that is named is the command's.
     pub(super) fn keep_to(&self, cluster: Option<&str>) -> Result<(), Failure> {
         let Some(cluster) = cluster else { return Ok(()) };
         let mut known = self.known.borrow_mut();
         let known: &str = known.get_or_insert_with(|| cluster.to_owned());
-        if known == cluster { Ok(()) } else { Err(Failure::PassedOver(of_another(cluster, known))) }
-    }
-
-    /// An older replica shows whatever answers at its members' addresses. This marks those of another cluster as not
-    /// reached, in the document of `/v1/cluster`.
-    pub(super) fn leave_strangers_out(&self, seen: &mut Value) -> Result<(), Failure> {
-        let cluster_of = |replica: &Value| replica["status"]["cluster"].as_str().map(str::to_owned);
-        let seen_by: Value = seen["seen_by"].clone();
-        let Some(Value::Array(replicas)) = seen.get_mut("replicas") else { return Ok(()) };
-        let own = replicas.iter().find(|replica| replica["replica"] == seen_by).and_then(cluster_of);
-        let Some(own) = own else { return Ok(()) };
-        for replica in replicas {
-            if let Some(other) = cluster_of(replica).filter(|other| *other != own) {
-                if replica["reached"] == true {
-                    replica["problem"] = of_another(&other, &own).into();
-                }
-                replica["reached"] = false.into();
-                for member in ["status", "age_ms", "http", "client"] {
-                    replica[member] = Value::Null;
-                }
-            }
+        if known == cluster {
+            return Ok(());
         }
-        self.keep_to(Some(&own))
+        Err(Failure::PassedOver(format!("it is a replica of another cluster: {cluster}, and not {known}")))
     }
+}
+
+/// The cluster of the replica that gave this answer to `/v1/cluster`.
+pub(super) fn cluster_of_viewer(seen: &Value) -> Option<&str> {
+    let own = seen["replicas"].as_array()?.iter().find(|replica| replica["replica"] == seen["seen_by"])?;
+    own["status"]["cluster"].as_str()
 }
 
 fn cluster_in(about: &Value) -> Option<String> {
     Caller::deserialize(about).ok()?.cluster
-}
-
-fn of_another(cluster: &str, known: &str) -> String {
-    format!("it is a replica of another cluster: {cluster}, and not {known}")
 }

@@ -22,7 +22,7 @@ use super::survey::Survey;
 use crate::exit::Ended;
 use crate::remote::Cluster;
 
-/// What the check found out about the cluster. A replica of an earlier version tells none of it.
+/// What the check found out about the cluster.
 #[derive(Default)]
 pub(super) struct Checked {
     pub(super) routing: Option<Routing>,

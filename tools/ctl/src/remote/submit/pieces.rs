@@ -60,8 +60,6 @@ pub(crate) struct Pieces<'a> {
     is_alone: bool,
     piece: Piece,
     events_max: usize,
-    /// The replica is of an earlier version, which knows nothing of this path: nothing more is sent there.
-    is_unknown: bool,
 }
 
 impl<'a> Pieces<'a> {
@@ -73,7 +71,6 @@ impl<'a> Pieces<'a> {
             is_alone,
             piece: Piece::default(),
             events_max: EVENTS_MAX,
-            is_unknown: false,
         }
     }
 
@@ -86,9 +83,6 @@ impl<'a> Pieces<'a> {
         cluster: &Cluster,
         tell: &mut Tell<'_>,
     ) -> Result<(), Ended> {
-        if self.is_unknown {
-            return Ok(());
-        }
         let text = event.body(Some(&key)).to_string();
         if self.piece.events.len() >= self.events_max || self.piece.bytes + text.len() > BYTES_MAX {
             self.finish(cluster, tell)?;
@@ -125,10 +119,6 @@ impl<'a> Pieces<'a> {
                     tell(&piece, answers)?;
                 }
                 Ok(answer) => tell(&piece, vec![answer])?,
-                Err(Ended::Problem { status: 404, .. }) if self.path.contains("/check") => {
-                    self.is_unknown = true;
-                    return Ok(());
-                }
                 Err(ended) if is_too_much(&ended) && piece.events.len() > 1 => {
                     let rest = Piece { events: piece.events.split_off(piece.events.len() / 2), ..piece };
                     self.events_max = piece.events.len();

@@ -155,15 +155,12 @@ fn read_blocks(
 /// was not evaluated it sends no further block, and leaves the rest in `window` with the answers that came.
 fn exchange(
     mut client: Client,
-    Import { survey, run, .. }: Import<'_>,
+    Import { survey, .. }: Import<'_>,
     read: &Receiver<Block>,
     out: &SyncSender<Block>,
     window: &mut VecDeque<Block>,
 ) -> Option<()> {
-    let is_of_one_shard = client.keeps_order()
-        || client.welcome().ports.len() == 1
-        || run.is_routed() && survey.without_key == survey.count;
-    let (mut sequence, blocks_max) = match is_of_one_shard && !survey.has_deadlines {
+    let (mut sequence, blocks_max) = match !survey.has_deadlines {
         // Each block is one request anyway. The next one is made ready meanwhile.
         true => (Sequence::total(), 2),
         false => (Sequence::default(), WINDOW_BLOCKS),
