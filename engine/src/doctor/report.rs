@@ -181,6 +181,10 @@ fn target(command: &DoctorCommand) -> Result<(Option<ConfigFile>, PathBuf), Conf
 mod tests {
     use super::*;
 
+    fn run(command: &DoctorCommand, out: &mut dyn Write) -> io::Result<Exit> {
+        run_for(command, &assize_tools::client::bundled_domains(), out)
+    }
+
     fn finding(verdict: Verdict) -> Finding {
         let text = |text: &str| {
             if verdict == Verdict::Good { String::new() } else { text.to_owned() }
