@@ -170,11 +170,6 @@ pub(crate) fn packed(mut rest: &[u8]) -> impl Iterator<Item = (Status, u16, &[u8
     })
 }
 
-/// The answer to a transaction of so many events whose leader runs a program that has none.
-pub(crate) fn not_yet(members: u32) -> AnswerOwned {
-    unlogged(Status::Invalid, TransactionReason::NotYet.number(), members)
-}
-
 /// The answer to an event, or to a transaction of so many `members`, that has no place in the log.
 pub(crate) fn unlogged(status: Status, reason: u16, members: u32) -> AnswerOwned {
     let position = Position::default();
@@ -226,11 +221,5 @@ mod tests {
         let mut cut = whole;
         cut.payload.pop();
         assert!(cut.check().is_err());
-    }
-
-    #[test]
-    fn no_event_is_blamed_for_an_old_cluster() {
-        assert_eq!([1, 3].map(|members| not_yet(members).failed()), [None; 2]);
-        assert_eq!(not_yet(3).members().count(), 3);
     }
 }

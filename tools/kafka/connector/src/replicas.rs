@@ -165,7 +165,7 @@ impl Replicas {
         if about.ready == Some(false) { Err("it is not ready".into()) } else { Ok(about) }
     }
 
-    /// The names of the cluster's domains. A replica before release 0.3 tells none.
+    /// The names of the cluster's domains.
     pub(crate) fn domain_names(&self) -> Result<Vec<String>, Failure> {
         Ok(self.ask_any(|address| self.ready(address))?.domain_names)
     }
@@ -198,25 +198,19 @@ impl Replicas {
         }
     }
 
-    /// By shard, as the first replica that answers has them, or the one that is furthest.
-    pub(crate) fn tables(&self, furthest: bool) -> Result<Vec<ShardStatus>, Failure> {
-        let ask = |address: &str| -> Result<Vec<ShardStatus>, Failure> {
+    /// By shard, as the first replica that answers has them.
+    pub(crate) fn tables(&self) -> Result<Vec<ShardStatus>, Failure> {
+        self.ask_any(|address| {
             let Status { shards, .. } = self.read(address, "/v1/status")?;
             if shards.is_empty() { Err(NO_REPLICA.into()) } else { Ok(shards) }
-        };
-        let all = self.addresses().into_iter().filter(|_| furthest).filter_map(|address| ask(&address).ok());
-        all.max_by_key(|tables| tables.iter().map(|table| table.executed_slot).min())
-            .map_or_else(|| self.ask_any(ask), Ok)
+        })
     }
 
-    /// The ordered sources, at this slot or later. None if the replica is of release 0.1.1, which does not list them.
+    /// The ordered sources, at this slot or later.
     pub(crate) fn sources(&self, slot: u64) -> Result<Vec<Source>, Failure> {
         let ask = |address: &str| {
             let asked = self.web.get(address, "/v1/sources").config().timeout_global(Some(WITHIN)).build();
             let (head, body) = asked.call().map_err(|error| self.web.in_words(&error))?.into_parts();
-            if head.status == 404 {
-                return Ok(Vec::new());
-            }
             let body = BufReader::new(body.into_reader());
             if !head.status.is_success() {
                 return Err(serde_json::from_reader::<_, Problem>(body)
@@ -278,8 +272,8 @@ impl Replicas {
         Ok(self.outcome_after(&before)?.filter(|line| line.position == position_of(place)))
     }
 
-    /// A replica's outcomes until it falls silent, and whether they are stripes. Release 0.1.1 sends lines in any case,
-    /// and so does a cluster with modules.
+    /// A replica's outcomes until it falls silent, and whether they are stripes. A cluster with modules sends lines in
+    /// any case.
     pub(crate) fn follow(
         &self,
         address: &str,
