@@ -20,6 +20,7 @@
 //! | `metrics/` | is every metric moved by something, and is who looks on free of charge |
 //! | `outcomes.rs` | is everything that was answered in the outcomes that it gives out, once and in order |
 //! | `replay.rs` | does a replayed file end as its lines expect, once, and as duplicates from then on |
+//! | `released/` | does what 0.2.0 and later releases stored open whole, and take more |
 //! | `quarantine.rs` | is a replica that computes wrongly found out, and kept out |
 //! | `start.rs`, `damage.rs` | what is refused at a start, in which words; how does a good process end |
 //! | `hosts.rs` | do the programs get along with limits, shortages, signals and a service manager |
@@ -65,6 +66,7 @@ mod modules;
 mod outcomes;
 mod quarantine;
 mod raw;
+mod released;
 mod replay;
 mod rings;
 mod schemas;
