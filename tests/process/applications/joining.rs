@@ -100,6 +100,7 @@ fn domains_join_released_data_under_load_and_survive_restart_rebuild_rejoin_and_
     let open = bank(json!({"open": {"account": "early"}}));
     assert_eq!(post(running.engine((leader + 1) % 3), None, &open).status, 422, "the others lack the domain");
     install(&mut running, leader);
+    running.wait_until_connected();
     ctl(&["transfer-leadership", "--to", &leader.to_string(), "--http", &addresses(&running)], 0);
     let load = Load::one_by_one(&cluster.sites[leader].address(), 1, &mut rng);
     load.wait_for_answers(20);

@@ -27,8 +27,8 @@ const RELEASED: [Released; 2] = [
     Released { commit: "5507424", version: 6, digest: "fae23df91a30f2f7", live_keys: 120 },
 ];
 
-/// LowestOrdered, V9, V14. All stop and start with the new program, which is killed at any step of that, too. Nothing is
-/// lost, and what was submitted then has no effect when it comes again.
+/// LowestOrdered, V9, V14. All stop and start with the new program, which is killed at any step of that, too. Nothing
+/// is lost, and what was submitted then has no effect when it comes again.
 #[test]
 fn v9_what_released_programs_stored_opens_whole() {
     let mut rng = Rng::announced("released data");

@@ -1,4 +1,4 @@
-//! A running cluster switches to another version of its domain's logic (P12, R5), and of the engine (V1 to V8, V14, V15).
+//! A cluster switches to another version of its domain's logic (P12, R5), and of the engine (V1 to V8, V14, V15).
 
 use assize_node::agreed::lock_of;
 use assize_sim::bank::{NEXT_VERSION, VERSION};
@@ -129,7 +129,9 @@ fn v15_beside_older_programs_under_version_8_this_one_changes_nothing() {
         world.run_until_acting("it refuses", 20_000, |world| {
             world.cluster.replicas[at].seen.older_refused > 0
         });
-        await_events(&mut world);
+        world.run_until_acting("an older program leads", 20_000, |world| world.cluster.leader().is_some());
+        world.run(2000);
+        assert_ne!(world.cluster.leader(), Some(at));
         assert_eq!([0, 1, 2].map(|at| lock(&mut world, at)), [EngineVersion::V8; 3]);
         install(&mut world, at, RELEASE_BEFORE);
         world.finish();

@@ -18,7 +18,8 @@ fn g20_a_start_skips_old_segments_and_finds_the_same() {
     each_counted_seed("g20_a_start_skips", 0..10, |seed| {
         let mut random = Random(seed ^ 0xc0de);
         let shape = Shape { segment_bytes: 64 << 10, checkpoint_bytes: 100 << 10, ..Shape::smallest() };
-        let shape = Shape { shards: 2, cores: 1 + seed as u16 % 2, ..shape };
+        // Clients keep requests whole, which version 6 could not do across shards.
+        let shape = Shape { control_apart: seed % 2 == 1, ..shape };
         let mut world = ClusterWorld::serving(shape.with_older_program(EngineVersion::V6), seed);
         world.run(2_000);
         assert_eq!(restart(&mut world), 0, "an older program must be able to read all of it");
@@ -42,7 +43,9 @@ fn g19_the_scrubber_finds_what_a_start_skips_and_the_replica_goes_on() {
     let location = outcomes_of(&world)[0];
     world.crash();
     let replica: &mut Replica = world.replica();
+    // Two bits are beyond a guess.
     replica.disk.spoil(location, 200);
+    replica.disk.spoil(location, 201);
     replica.shape.scrub_every_ns = Some(1_000_000_000);
     replica.start().unwrap();
     replica.run_until("two passes find it", |replica| replica.gauges().bad_blocks == 2);

@@ -16,7 +16,8 @@ use assize_wire::EngineVersion;
 fn e24_no_wrong_bit_at_the_end_of_a_log_costs_an_answered_event() {
     let today =
         Shape { shards: 2, segment_bytes: 64 << 10, lock: EngineVersion::NEWEST, ..Shape::smallest() };
-    for shape in [today.with_older_program(EngineVersion::V6), today, Shape { cores: 2, ..today }] {
+    let older = Shape { shards: 1, ..today }.with_older_program(EngineVersion::V6);
+    for shape in [older, today, Shape { cores: 2, ..today }] {
         let Shape { lock, cores, .. } = shape;
         let mut world = ClusterWorld::serving(shape, 1);
         for account in 1..=6 {
