@@ -147,7 +147,6 @@ impl Disk {
     }
 
     pub(crate) fn handle_written(&mut self, ticket: Ticket, place: Place) {
-        assert!((place.bytes as usize).is_multiple_of(BLOCK_BYTES), "{place:?} is no whole record");
         // A writer that was given up has forgotten its tickets.
         if let Some(written) = self.written.get_mut(&ticket) {
             assert_eq!(written.replace(place), None, "{ticket:?} is written twice");

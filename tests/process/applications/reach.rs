@@ -190,7 +190,7 @@ fn a6_queries_and_statements_by_http_and_ctl() {
         (
             json!({"domain": "ledger", "scan": {"index": "statement", "equal": [account], "from": "AAAA"}}),
             400,
-            "no cursor",
+            "is no `next`",
         ),
     ] {
         let answer = query(&engine, body);

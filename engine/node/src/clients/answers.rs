@@ -28,8 +28,7 @@ impl Clients {
         out: &mut Outbox,
     ) -> Vec<Wanted<Unfilled>> {
         // That of the slot itself: a client takes it for proof that a deadline has passed there.
-        let shard = published.shard;
-        let time = published.time;
+        let Published { shard, time, .. } = *published;
         let mut outcomes = published.outcomes.iter();
         let mut fills = published.duplicate_responses.iter().peekable();
         let mut wanted = Vec::new();
