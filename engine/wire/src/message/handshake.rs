@@ -7,7 +7,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::{MessageError, leader_byte, leader_of_byte};
 use crate::limits::{SHARDS_MAX, padded};
-use crate::{ClusterId, ReplicaId, Slot, StreamTime};
+use crate::{ClusterId, EngineVersion, ReplicaId, Slot, StreamTime};
 
 /// `Hello`: which cluster the client means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +102,11 @@ impl Welcome {
     /// Appends the payload of a replica of this program, with the number of its newest list.
     pub fn encode_with_list(&self, list: u32, out: &mut Vec<u8>) {
         self.encode_with(list, READS_HEADS | KEEPS_ORDER, out);
+    }
+
+    /// The same for a replica under this version of the engine.
+    pub fn encode_under(&self, engine: EngineVersion, list: u32, out: &mut Vec<u8>) {
+        self.encode_with(list, READS_HEADS | if engine.keeps_order() { KEEPS_ORDER } else { 0 }, out);
     }
 
     /// Whether the sender of this payload keeps a request whole and in order (W8), and takes carriers (K34).
