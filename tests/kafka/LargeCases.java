@@ -87,7 +87,7 @@ final class LargeCases {
 
     /** K29: only an event that needs room waits, and it goes on by itself. */
     static void largeEventsAwaitRoom(Shop shop) throws Exception {
-        add(open(shop, 20).connect(), null, 1, 1, false);
+        add(open(shop, 50).connect(), null, 1, 1, false);
         awaitTotal(shop, 1, 1);
         for (int n = 0; n < 100; n++) {
             shop.submit("fill" + n, Books.adjust("item:1:" + n, 1));

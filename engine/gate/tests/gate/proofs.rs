@@ -157,7 +157,10 @@ fn m17_any_id_is_a_replica_until_the_list_has_dropped_it() {
         next_id: 201,
         ..assize_wire::Members::first(3, 2)
     });
-    refused(as_client(&zero, &late.acting_for(orders).unwrap()), "`replicate`");
+    // A gateway believes no word without the proof, so only the audit log has the reason.
+    assert!(as_client(&zero, &late.acting_for(orders).unwrap()).is_err());
+    zero.flush();
+    assert!(place.read("audit").contains("replicate"), "{}", place.read("audit"));
     assert!(link(&late, 0, &zero).1.unwrap().caller.may.is_empty(), "it may still be told the list");
 }
 

@@ -411,7 +411,7 @@ fn a_peer_without_proof_has_its_message_refused() {
     let (link, (kind, _), _) = greet(&mut net, &hello_of(&simple(1, 3), SHARD));
     assert_eq!(kind, PeerKind::Welcome);
     let mut bytes = Vec::new();
-    copies(1).encode(EngineVersion::NEWEST, &mut bytes);
+    copies(1).encode(EngineVersion::OF_GREETINGS, &mut bytes);
     let now = net.now;
     net.federation(0).handle_received(link, &bytes, now);
     net.settle();
