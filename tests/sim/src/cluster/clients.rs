@@ -380,14 +380,8 @@ impl Clients {
         let Some(event) = events[index].take() else {
             panic!("[client] event {index} of request {request} is answered twice: {ended:?}");
         };
-        let later = event + 1..event - index + events.len();
         if events.iter().all(Option::is_none) {
             self.clients[at].submits.remove(&request);
-        }
-        // The `busy` of the rest may overtake the refusal that has caused it.
-        if matches!(ended.status, Status::Full | Status::Expired) {
-            let mut later = self.history.events[later].iter().flat_map(|event| &event.answers);
-            self.busy_behind_refusal += u64::from(later.any(|told| told.status == Status::Busy));
         }
         if ended.status == Status::Busy {
             let mut earlier =

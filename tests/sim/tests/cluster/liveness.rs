@@ -221,6 +221,12 @@ fn away_for_long(seed: u64) -> (ClusterWorld, usize) {
         world.down(*at, Down::Process);
         world.start(*at);
     }
+    // They keep their logs for the one that is away until a checkpoint follows their restart (G39).
+    let taken = |world: &ClusterWorld, at: usize| world.cluster.replicas[at].seen.checkpoints;
+    let wanted = others.iter().map(|at| taken(&world, *at) + 2).max().unwrap();
+    world.run_until_acting("they give up their logs", 300_000, |world| {
+        others.iter().all(|at| taken(world, *at) >= wanted)
+    });
     (world, away)
 }
 

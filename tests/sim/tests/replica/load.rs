@@ -22,12 +22,21 @@ fn answers_and_reads_are_those_of_the_serial_model() {
     each_counted_seed("answers_and_reads", 0..200, |seed| {
         let shape = Shape::random(&mut Random(seed));
         let mut world = ClusterWorld::serving(shape, seed);
-        world.run(600);
+        // A timer may come before the disk has answered. Whoever then has had no place for a second hears `busy` (B15).
+        let mut has_stalled = false;
+        for _ in 0..600 {
+            let before_ns = world.cluster.now_ns;
+            world.run(1);
+            has_stalled |= world.cluster.now_ns - before_ns > 900_000_000;
+        }
         world.finish();
         world.check_disk();
         // N16 turns other requests away with the one that N17 cuts off, so not each `busy` has a refusal of its own.
         let busy = world.statuses().get(&(Status::Busy as u8));
-        assert!(busy.is_none_or(|_| world.clients.busy_behind_refusal > 0), "nothing was refused");
+        assert!(
+            busy.is_none_or(|_| has_stalled || world.clients.busy_behind_refusal > 0),
+            "nothing was refused"
+        );
         let replica = &world.replica().seen;
         seen.forwarded += replica.forwarded;
         seen.stages += replica.stages;
