@@ -209,6 +209,7 @@ pub(crate) fn post(bulletin: &Bulletin, notice: &Notice) {
 fn needs_an_operator(code: PeerRefusal) -> bool {
     match code {
         PeerRefusal::OtherVersion
+        | PeerRefusal::OlderPeer
         | PeerRefusal::OtherCluster
         | PeerRefusal::OtherReplicas
         | PeerRefusal::OtherShards

@@ -266,6 +266,9 @@ pub(crate) const LINK_FAREWELL_NS: u64 = 1_000_000_000;
 pub(crate) const DIAL_PAUSE_NS_MIN: u64 = 50_000_000;
 pub(crate) const DIAL_PAUSE_NS_MAX: u64 = 1_000_000_000;
 
+/// A peer with an older program that runs is met again within this time (V15).
+pub(crate) const OLDER_PEER_NS: u64 = 3 * DIAL_PAUSE_NS_MAX;
+
 /// Redirects in a row, from core to core of one peer, before the lane is dialed anew.
 pub(crate) const REDIRECTS_MAX: u32 = 4;
 

@@ -19,6 +19,7 @@ use super::link::{LinkId, Stage};
 use super::outputs::FederationEvent;
 use super::places::Established;
 use super::{Federation, LinkProofs, Secret};
+use crate::limits::OLDER_PEER_NS;
 use crate::notices::Loss;
 
 impl Federation {
@@ -45,7 +46,7 @@ impl Federation {
         };
         let (peer, lane) = (hello.identity.replica, hello.lane);
         let LinkProofs { secrets, certified } = self.proofs(id);
-        if let Err(refused) = self.judge_hello(&hello, certified) {
+        if let Err(refused) = self.judge_hello(&hello, certified, now) {
             return self.refuse(id, refused, Some(peer), Some(lane), now);
         }
         let owner = self.owner(lane);
@@ -88,7 +89,7 @@ impl Federation {
         let secrets = self.proofs(id).secrets;
         let is_proved =
             |Secret(secret): &Secret| welcome.proof.matches(&PeerProof::of_acceptor(secret, hello, &welcome));
-        let judged = self.judge_identity(&welcome.identity).and_then(|()| {
+        let judged = self.judge_identity(&welcome.identity, now).and_then(|()| {
             let (own, found) = (hello.identity.replica, welcome.identity.replica);
             if found != peer {
                 let text = format!(
@@ -151,6 +152,10 @@ impl Federation {
                 if let (PeerRefusal::OtherDisk, Some(peer), Some(Lane::Control)) = (refused.code, peer, lane)
                 {
                     self.events.push_back(FederationEvent::DiskRefused(peer));
+                }
+                // A program without a common version refuses first, and never says which it has.
+                if refused.code == PeerRefusal::OtherVersion {
+                    self.older_runs_until = now + OLDER_PEER_NS;
                 }
                 self.tell_refused(peer, lane, true, refused, now);
                 self.detach(id, Loss::Refused, now);
@@ -242,8 +247,13 @@ impl Federation {
         self.events.push_back(event);
     }
 
-    fn judge_hello(&self, hello: &PeerHello, certified: Option<ReplicaId>) -> Result<(), PeerRefused> {
-        self.judge_identity(&hello.identity)?;
+    fn judge_hello(
+        &mut self,
+        hello: &PeerHello,
+        certified: Option<ReplicaId>,
+        now: u64,
+    ) -> Result<(), PeerRefused> {
+        self.judge_identity(&hello.identity, now)?;
         let (own, peer) = (self.config.identity.replica, hello.identity.replica);
         if let Some(other) = certified.filter(|certified| *certified != peer) {
             let text = format!("replica {peer} shows the certificate of replica {other}: check tls.identity");
@@ -272,11 +282,11 @@ impl Federation {
     }
 
     /// D2: everything that must be the same is.
-    fn judge_identity(&self, peer: &PeerIdentity) -> Result<(), PeerRefused> {
+    fn judge_identity(&mut self, peer: &PeerIdentity, now: u64) -> Result<(), PeerRefused> {
+        self.judge_versions(peer, now)?;
         let own = &self.config.identity;
         let (a, b) = (own.replica, peer.replica);
         let refuse = |code, text: String| Err(PeerRefused { code, text });
-        self.judge_versions(peer)?;
         if peer.cluster != own.cluster {
             let (here, there) = (own.cluster, peer.cluster);
             return refuse(
@@ -332,11 +342,15 @@ impl Federation {
     }
 
     /// V1, V15: both programs speak the version that is in force.
-    fn judge_versions(&self, peer: &PeerIdentity) -> Result<(), PeerRefused> {
+    fn judge_versions(&mut self, peer: &PeerIdentity, now: u64) -> Result<(), PeerRefused> {
         let own = &self.config.identity;
         let lowest = own.speaks.lowest;
+        let has_old_data = self.config.logged < lowest;
         // A peer names no version below the one that it knows in force. Just after its start it may know too little.
-        let text = if peer.speaks.lowest < lowest && self.config.logged < lowest {
+        let text = if peer.speaks.lowest < lowest && has_old_data {
+            if peer.cluster == own.cluster {
+                self.older_runs_until = now + OLDER_PEER_NS;
+            }
             format!(
                 "replica {} has a program that needs engine version {lowest} in force, and replica {} an older program \
                  that may run an older version: go back to the older program and run `assizectl upgrade`, or stop all \
@@ -349,6 +363,14 @@ impl Federation {
                  program on the older one's machine",
                 own.replica, own.speaks, peer.replica, peer.speaks
             )
+        } else if has_old_data && now < self.older_runs_until && peer.speaks.highest >= own.speaks.highest {
+            // Together they might switch, and that would end the way back.
+            let text = format!(
+                "replica {} waits while another replica runs an older program: go back to that program and run \
+                 `assizectl upgrade`, or stop that replica, too",
+                own.replica
+            );
+            return Err(PeerRefused { code: PeerRefusal::OlderPeer, text });
         } else {
             return Ok(());
         };

@@ -42,11 +42,13 @@ pub enum PeerRefusal {
     TooMany = 14,
     /// A disk of that replica that is not the last one, or that was not said to replace the one before (R3).
     OtherDisk = 15,
+    /// A third replica still runs an older program (V15). Only a program with version 10 is told this.
+    OlderPeer = 16,
 }
 
 impl PeerRefusal {
     /// All of them.
-    pub const ALL: [PeerRefusal; 15] = [
+    pub const ALL: [PeerRefusal; 16] = [
         PeerRefusal::BadFrame,
         PeerRefusal::OtherVersion,
         PeerRefusal::BadMessage,
@@ -62,6 +64,7 @@ impl PeerRefusal {
         PeerRefusal::Superseded,
         PeerRefusal::TooMany,
         PeerRefusal::OtherDisk,
+        PeerRefusal::OlderPeer,
     ];
 }
 

@@ -1,6 +1,7 @@
 //! What a replica tells its operator: counted, and wrong only where nothing was made wrong on purpose.
 
 use assize_node::{Notice, StartAgain};
+use assize_wire::EngineVersion;
 
 use super::*;
 
@@ -178,6 +179,9 @@ impl Replica {
             {
                 self.seen.older_refused += 1;
             }
+            // A program from before version 9 has none in common with this one.
+            PeerNotice::Refused(RefusedPeer { refused, .. })
+                if refused.code == PeerRefusal::OtherVersion && self.shape.lock < EngineVersion::V9 => {}
             PeerNotice::Refused(refused) => panic!("a peer is refused: {refused:?}"),
             PeerNotice::BadEvent { peer, shard } => panic!("replica {peer} sent no event of shard {shard}"),
             PeerNotice::BadStripe { peer, shard } => panic!("replica {peer} sent no stripe of shard {shard}"),

@@ -139,6 +139,29 @@ fn v15_beside_older_programs_under_version_8_this_one_changes_nothing() {
     });
 }
 
+/// SwitchAwaitsOlderPeer (V15): the operator goes on to the second replica. 0.3.0 has no version in common with this.
+#[test]
+fn v15_a_majority_with_this_program_waits_while_an_older_one_runs() {
+    each_seed("v15_a_majority_with_this_program", 0..6, |seed| {
+        let highest = if seed < 3 { EngineVersion::V9 } else { EngineVersion::V8 };
+        let speaks = Speaks { highest, ..RELEASE_BEFORE };
+        let shape = Shape { shards: 2, lock: EngineVersion::V8, speaks, ..Shape::smallest() };
+        let mut world = started_with(shape, seed);
+        let [first, second, last] = [0, 1, 2].map(|step| (seed as usize + step) % 3);
+        world.finish();
+        for at in [first, second] {
+            install(&mut world, at, Speaks::THIS);
+            let until = world.cluster.now_ns + 5_000_000_000;
+            world.run_until("time passes", 1_000_000, |world| world.cluster.now_ns >= until);
+        }
+        assert_eq!([0, 1, 2].map(|at| lock(&mut world, at)), [EngineVersion::V8; 3]);
+        assert_eq!(world.checkers.model.engine, EngineVersion::V8.0);
+        install(&mut world, last, Speaks::THIS);
+        await_engine(&mut world, EngineVersion::V9);
+        goes_on(world);
+    });
+}
+
 /// LowestOrdered (V14): two replicas switch without the third. That one returns when the log has moved on.
 #[test]
 fn v14_a_replica_with_older_data_returns_after_the_switch() {
