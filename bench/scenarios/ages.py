@@ -6,7 +6,7 @@ from launcher import processes
 from launcher.replicas import Replicas
 
 from .applications import drive, serving, start_driving
-from .ledger import TRANSFERS
+from .ledger import TRANSFERS, Spent
 from .round import Cases, Figures, Round
 from .state import await_worst_moment, peak
 
@@ -22,7 +22,10 @@ def ages(run: Round, *, millions: str = "10 40 70 100", kills: int = 3, pause: i
         cluster.patience_s = 600
         for age in map(int, millions.split()):
             done = applied(cluster)
-            drive(cluster, transfers(done, age * 1_000_000 - done))
+            count = age * 1_000_000 - done
+            before = Spent.of(cluster, time.monotonic())
+            drive(cluster, transfers(done, count))
+            yield f"up to {age} M", Spent.of(cluster, time.monotonic()).since(before, count)
             for kill in range(1, kills + 1):
                 kill_at_worst_moment(cluster, transfers(applied(cluster), 100_000_000))
                 time.sleep(pause)
