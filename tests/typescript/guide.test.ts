@@ -93,7 +93,7 @@ await test("z20_the_guide_leads_from_new_to_publish", async ({ signal }) => {
         }
     }
     assert.ok(dev);
-    await dev.says(/fault: .*take tx.now/);
+    await dev.says(/fault: .*let the client draw/);
     save([["at: until", "at: until / 0n"]]);
     await dev.says(/is in force/);
     shell(`${functions} send taxi '{"reserve": {"hold": "taxi", "account": "alice", "amount": 1, "seconds": 1}}'`);

@@ -53,8 +53,10 @@ await test("z18_a_mistake_is_a_fault_that_names_its_remedy_and_its_line", async 
     const at = (text: string) => `test/zoo.ts:${1 + source.findIndex((line) => line.includes(text))}\\b`;
     const causes = {
         throws: `SyntaxError.*, at ${at("throws:")}, from ${at("MISTAKES[how]")}`,
-        date: `take tx.now.*, at ${at("new Date")}`,
-        now: "take tx.now",
+        compared: `no locales.*, at ${at("compared:")}`,
+        formatted: "no locales",
+        turkish: "no locales",
+        intl: "no locales. For a time zone",
         random: `let the client draw.*, at ${at("random:")}`,
         mixed: `has no fraction.*, at ${at("mixed:")}`,
         converted: "has no fraction",
@@ -120,6 +122,8 @@ await test("z18_a_wrong_declaration_fails_the_build", async () => {
         ["kind: 1,", "kind: 1, partiton: 0,", /cannot have `partiton`/],
         ["open: (tx", "// open: (tx", /`open` has no rule$/],
         ["export default", "", /must end with `export default/],
+        ["const Account", 'import "@assize/rules/zones/Europe/Bonn"; const Account', /`Europe.Bonn` is no time zone/],
+        ["const Account", 'import { sample } from "lodash-es"; sample([1]); const Account', /at the package lodash-es, from .*wrong.*ts:4/],
         ["const Account", 'import "node:fs"; const Account', /Could not resolve "node:fs"/],
     ];
     for (const [number, [right, wrong, cause]] of mistakes.entries()) {

@@ -62,8 +62,10 @@ const MISTAKES: Record<string, (pen: Value<typeof Pen>, tx: TxOf<typeof app>, id
         throw new Error(`\u20ac ${(ids as unknown as string[]).join(" ")}!`);
     },
     throws: () => JSON.parse("{") as unknown,
-    date: () => new Date(),
-    now: () => Date.now(),
+    compared: () => "a".localeCompare("B"),
+    formatted: () => (1234.5).toLocaleString("en", { minimumFractionDigits: 2 }),
+    turkish: () => "i".toLocaleUpperCase("tr"),
+    intl: () => new Intl.DateTimeFormat(),
     random: () => Math.random(),
     mixed: (pen) => (pen.price as unknown as number) * 0.5,
     converted: (pen) => (pen.price = BigInt(12.5)),

@@ -13,8 +13,19 @@ pub(super) const RULES: &str = "src/rules.ts";
 
 pub(super) fn check_types(project: &Path) -> Result<(), Failure> {
     install(project)?;
-    run(project, "node", &["node_modules/typescript/bin/tsc"], "the check of the types")
+    let compiler = installed(project, "typescript/bin/tsc")
+        .ok_or("this project lacks the package `typescript`: add it to devDependencies, and install it")?;
+    run(project, "node", &[&compiler.to_string_lossy()], "the check of the types")
 }
+
+/// Node finds the copy of `@assize/rules` that the rules import, wherever the package manager has put it.
+const BUILD: &str = r#"
+    try {
+        await import(new URL("build.ts", import.meta.resolve("@assize/rules/sandbox")));
+    } catch (error) {
+        console.error(`${error.message}\nInstall this project's packages again.`);
+        process.exit(1);
+    }"#;
 
 /// The process that builds one project again and again.
 pub(super) struct Builder(Child);
@@ -23,7 +34,7 @@ impl Builder {
     pub(super) fn start(project: &Path) -> Result<Builder, Failure> {
         install(project)?;
         let mut node = Command::new("node");
-        node.args(["--import", "tsx", "assize/node/build.ts"]).current_dir(project);
+        node.args(["--import", "tsx", "--input-type=module", "--eval", BUILD]).current_dir(project);
         node.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map(Builder).map_err(|_| lacks("node"))
     }
 
@@ -52,12 +63,32 @@ impl Drop for Builder {
     }
 }
 
+/// A workspace may have moved a package to a folder above the project.
+fn installed(project: &Path, path: &str) -> Option<PathBuf> {
+    project.ancestors().map(|folder| folder.join("node_modules").join(path)).find(|path| path.exists())
+}
+
 fn install(project: &Path) -> Result<(), Failure> {
-    if project.join("node_modules/tsx").exists() {
+    let has_packages = || ["tsx", "@assize/rules"].iter().all(|name| installed(project, name).is_some());
+    if has_packages() {
         return Ok(());
     }
-    aside::say("assize: this project lacks its packages, so `npm install` runs first");
-    run(project, "npm", &["install", "--include=dev", "--no-audit", "--no-fund"], "`npm install`")
+    let has = |file: &str| project.ancestors().any(|folder| folder.join(file).exists());
+    let (manager, arguments): (&str, &[&str]) = if has("pnpm-lock.yaml") || has("pnpm-workspace.yaml") {
+        ("pnpm", &["install"])
+    } else if has("yarn.lock") {
+        ("yarn", &["install"])
+    } else {
+        ("npm", &["install", "--include=dev", "--no-audit", "--no-fund"])
+    };
+    aside::say(format_args!("assize: this project lacks its packages, so `{manager} install` runs first"));
+    run(project, manager, arguments, &format!("`{manager} install`"))?;
+    if has_packages() {
+        return Ok(());
+    }
+    Err("node_modules still lacks `tsx` or `@assize/rules`. Both must be in package.json, and Yarn from version 2 on \
+         needs `yarn config set nodeLinker node-modules`"
+        .into())
 }
 
 fn run(project: &Path, program: &str, arguments: &[&str], step: &str) -> Result<(), Failure> {
@@ -73,5 +104,5 @@ fn failed(step: &str) -> Failure {
 }
 
 fn lacks(program: &str) -> Failure {
-    format!("{program} cannot be run: install Node.js 20.6 or later, with npm").into()
+    format!("{program} cannot be run: install it, with Node.js 20.6 or later").into()
 }
