@@ -48,7 +48,9 @@ pub(super) fn refresh(project: &Path) -> Result<String, String> {
     let lack = fs::remove_dir_all(&package)
         .and_then(|()| write_package(&package))
         .map_err(|error| format!("assize/ cannot be written: {}", error.kind()))?;
-    Ok(format!("assize/ now has the package of {VERSION}. Run `npm install` for what that needs, or `install --force` with pnpm or Yarn\n{lack}"))
+    Ok(format!(
+        "assize/ now has the package of {VERSION}. Run `npm install` for what that needs, or `install --force` with pnpm or Yarn\n{lack}"
+    ))
 }
 
 /// Returns what the author must still do.

@@ -17,7 +17,6 @@ use assize_domain::reach::{Loaded, MISSES_MAX, Source};
 use assize_wire::{DomainId, EntityId, Position, Slot};
 
 use super::rules::{Logic, Rules};
-use super::sequels::Sequels;
 use super::stock::Records;
 use crate::lsm::memtable::Entities;
 use crate::name::Name;
@@ -55,8 +54,6 @@ pub(super) struct Known {
     /// Entities without a record that this run takes for absent. The filters are asked at its end, when their lines
     /// have come from memory.
     unconfirmed: Vec<Unconfirmed>,
-    /// The record of the last entity that this run has loaded, until it asks for an absent one.
-    last_loaded: Option<u32>,
     /// Entities that the rules have said they will use. They are fetched together, before the next load.
     expected: Vec<Name>,
     /// A run has used a record that was not a recent one.
@@ -67,8 +64,6 @@ pub(super) struct Known {
 struct Unconfirmed {
     name: Name,
     hash: u64,
-    /// The record that the rule has loaded just before (A33).
-    owner: Option<u32>,
 }
 
 struct KnownState {
@@ -249,8 +244,6 @@ pub(super) struct Ground<'a> {
 struct GroundStates<'a> {
     entities: &'a mut Entities,
     known: &'a mut Known,
-    /// Only the runs of a held turn teach it.
-    sequels: Option<&'a mut Sequels>,
 }
 
 impl GroundStates<'_> {
@@ -307,7 +300,7 @@ impl<'a> Ground<'a> {
         known: &'a mut Known,
     ) -> Ground<'a> {
         let has_only_records = span.is_power_of_two() && known.changed.is_empty();
-        let states = RefCell::new(GroundStates { entities: records.entities, known, sequels: None });
+        let states = RefCell::new(GroundStates { entities: records.entities, known });
         Ground {
             rules,
             logic,
@@ -324,13 +317,6 @@ impl<'a> Ground<'a> {
     pub(super) fn storing_in(mut self, target: Target) -> Ground<'a> {
         self.shows_pages =
             self.has_only_records && matches!(target, Target::Records(_)) && self.rules.witness.is_none();
-        self
-    }
-
-    /// The same where these hear of the absent entities that the event asks for (A33).
-    #[inline(always)]
-    pub(super) fn teaching(mut self, sequels: &'a mut Sequels) -> Ground<'a> {
-        self.states.get_mut().sequels = Some(sequels);
         self
     }
 
@@ -355,7 +341,7 @@ impl<'a> Ground<'a> {
             for name in names {
                 self.expect(name.id());
             }
-            let GroundStates { entities, known, .. } = &mut *self.states.borrow_mut();
+            let GroundStates { entities, known } = &mut *self.states.borrow_mut();
             known.fetch_expected(entities);
         }
     }
@@ -363,7 +349,7 @@ impl<'a> Ground<'a> {
     /// The event has changed these entities.
     #[inline(always)]
     pub(super) fn change<'s>(&self, changes: impl Iterator<Item = (Name, NewState<'s>)>, target: Target) {
-        let GroundStates { entities, known, .. } = &mut *self.states.borrow_mut();
+        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         match target {
             Target::Records(slot) => {
                 known.unpin(entities);
@@ -390,20 +376,17 @@ impl<'a> Ground<'a> {
         let name = Name::new(self.logic.id, entity);
         if states.entities.may_have_record(&name) {
             if let Some(token) = states.show_recent(&name, |state| out.extend_from_slice(state)) {
-                states.known.last_loaded = Some(token);
                 return Some(Loaded { is_present: true, has_room: self.has_room, token });
             }
             cold_path();
             if let Some(record) = states.find(self.logic.id, entity) {
-                states.known.last_loaded = Some(record);
                 return states.load(Some(record), self.has_room, out);
             }
         }
         if states.entities.cache.is_on {
             let hash = states.entities.hash(&name);
             states.entities.runs.prefetch(&name, hash);
-            let owner = states.known.last_loaded.take();
-            states.known.unconfirmed.push(Unconfirmed { name, hash, owner });
+            states.known.unconfirmed.push(Unconfirmed { name, hash });
         }
         states.load(None, self.has_room, out)
     }
@@ -458,14 +441,10 @@ impl Source for Ground<'_> {
     }
 
     fn confirm_absent(&self) -> bool {
-        let GroundStates { entities, known, sequels } = &mut *self.states.borrow_mut();
+        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         known.fetch_expected(entities);
         let before = known.loading.len();
-        known.last_loaded = None;
-        for Unconfirmed { name, hash, owner } in &known.unconfirmed {
-            if let (Some(owner), Some(sequels)) = (owner, &mut *sequels) {
-                sequels.note(*owner, name.id(), |id| entities.hash(&Name::new(name.domain(), id)));
-            }
+        for Unconfirmed { name, hash } in &known.unconfirmed {
             if known.loading.len() - before < MISSES_MAX as usize
                 && let Some(record) = entities.reach_if_stored(name, *hash)
             {
@@ -478,7 +457,7 @@ impl Source for Ground<'_> {
     }
 
     fn expect(&self, entity: EntityId) {
-        let GroundStates { entities, known, .. } = &mut *self.states.borrow_mut();
+        let GroundStates { entities, known } = &mut *self.states.borrow_mut();
         if self.is_here(entity) {
             let name = Name::new(self.logic.id, entity);
             entities.prefetch_name(&name);

@@ -19,7 +19,6 @@ use super::piece::PieceAt;
 use super::reach::{HeldEvent, Reacher};
 use super::rules::Rules;
 use super::runner::{Host, Runner};
-use super::sequels::Sequels;
 use super::sheet::Step;
 use super::stock::Records;
 use super::stripe::{Script, shards_in};
@@ -39,7 +38,6 @@ pub(crate) struct HeldTurn {
     /// The steps of the parcel below this one have run or were tried.
     tried: usize,
     reacher: Reacher,
-    sequels: Sequels,
 }
 
 impl HeldTurn {
@@ -141,11 +139,10 @@ impl<'a> HeldRunner<'a> {
         {
             return Some(piece);
         }
-        let HeldTurn { reacher, known, sequels, .. } = &mut *self.turn;
-        reacher.lookahead.advance(step.uses(), self.script.names, &logic, sequels, self.records.entities);
-        let ground = Ground::new(rules, logic, self.spans[self.at], &mut self.records, known)
-            .storing_in(target)
-            .teaching(sequels);
+        let HeldTurn { reacher, known, .. } = &mut *self.turn;
+        reacher.lookahead.advance(step.uses(), self.script.names, &logic, self.records.entities);
+        let ground =
+            Ground::new(rules, logic, self.spans[self.at], &mut self.records, known).storing_in(target);
         let engine = self.script.versions.engine();
         let event = HeldEvent { task, names: &self.script.names[step.uses()], ground, engine, dictated };
         reacher.run(&event, target, &mut self.evaluator, out)

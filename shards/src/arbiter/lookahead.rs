@@ -13,7 +13,6 @@ use assize_wire::{DomainId, EntityId};
 use zerocopy::IntoBytes;
 
 use super::rules::Logic;
-use super::sequels::Sequels;
 use crate::lsm::memtable::Entities;
 use crate::name::Name;
 use crate::prefetch::{prefetch, prefetch_behind};
@@ -28,8 +27,6 @@ pub(super) struct Lookahead {
     records: Vec<u32>,
     /// Of the other entities, and of the pages beside them.
     untrailed: Vec<Untrailed>,
-    /// The records of the named entities, which may have sequels (A33).
-    owners: Vec<u32>,
     /// The pages of the trails join those.
     untrailed_records: Vec<Hint>,
     /// The places of large states.
@@ -43,7 +40,6 @@ pub(super) struct Lookahead {
 struct Untrailed {
     hash: u64,
     is_appended: bool,
-    is_named: bool,
 }
 
 /// The records of the pages that the last event on an entity has used.
@@ -73,14 +69,13 @@ impl Lookahead {
         uses: Range<usize>,
         names: &[Name],
         logic: &Logic<'_>,
-        sequels: &Sequels,
         entities: &mut Entities,
     ) {
         self.entered = self.entered.max(uses.start);
         while self.entered < uses.end + STAGES * GROUP_NAMES {
             let rest = names.get(self.entered..).unwrap_or_default();
             let group = &rest[..rest.len().min(GROUP_NAMES)];
-            self.move_on(group, logic.id, logic.pages_beside(), sequels, entities);
+            self.move_on(group, logic.id, logic.pages_beside(), entities);
             self.maybe_new.drain(..).for_each(|hash| entities.runs.history.prefetch_hash(hash));
             prefetch_behind(rest.as_bytes(), 0..GROUP_NAMES * size_of::<Name>());
             self.entered += GROUP_NAMES;
@@ -89,14 +84,7 @@ impl Lookahead {
 
     /// Each group in the pipeline takes its next stage, and this one enters. `beside` is that of this domain.
     #[inline(never)]
-    fn move_on(
-        &mut self,
-        names: &[Name],
-        domain: DomainId,
-        beside: &[PageBeside],
-        sequels: &Sequels,
-        entities: &mut Entities,
-    ) {
+    fn move_on(&mut self, names: &[Name], domain: DomainId, beside: &[PageBeside], entities: &mut Entities) {
         let trails = &self.trails[..TRAILS];
         for state in self.states.drain(..) {
             if state.is_appended() {
@@ -120,23 +108,16 @@ impl Lookahead {
                 self.untrailed_records.push(*page);
             }
         }
-        self.maybe_new.extend(self.owners.drain(..).filter_map(|owner| sequels.hash_after(owner)));
         for hash in self.hashes.drain(..) {
             let record = entities.guess(hash);
             entities.prefetch_record(record);
             prefetch(&trails[record as usize % TRAILS]);
             self.records.push(record);
-            if sequels.prefetch(record) {
-                self.owners.push(record);
-            }
         }
-        for Untrailed { hash, is_appended, is_named } in self.untrailed.drain(..) {
+        for Untrailed { hash, is_appended } in self.untrailed.drain(..) {
             let record = entities.guess(hash);
             entities.prefetch_record(record);
             self.untrailed_records.push(Hint::new(record, is_appended));
-            if is_named && sequels.prefetch(record) {
-                self.owners.push(record);
-            }
         }
         for name in names {
             // The names of other domains are mostly few, and get trails.
@@ -159,13 +140,13 @@ impl Lookahead {
         for page in beside {
             if let Some(id) = page.of(name.id()) {
                 let hash = entities.prefetch_name(&Name::new(name.domain(), id));
-                self.untrailed.push(Untrailed { hash, is_appended: page.is_tail, is_named: false });
+                self.untrailed.push(Untrailed { hash, is_appended: page.is_tail });
             }
         }
         if self.untrailed.len() == before {
             self.hashes.push(hash);
         } else {
-            self.untrailed.push(Untrailed { hash, is_appended: false, is_named: true });
+            self.untrailed.push(Untrailed { hash, is_appended: false });
         }
     }
 
@@ -239,25 +220,6 @@ mod tests {
     use crate::Budget;
 
     #[test]
-    fn a33_an_owner_announces_the_sequel_that_its_last_event_has_left() {
-        let name = |id: u128| Name::new(DomainId(7), EntityId(id));
-        let mut entities = Entities::new(10_000, 32, 1, &Budget::ALL);
-        (0..100).for_each(|id| entities.create(&name(id), b"state", false, Slot(1)));
-        let mut sequels = Sequels::default();
-        for number in [1, 2, 3] {
-            let owner = entities.find(&name(40)).unwrap();
-            sequels.note(owner, EntityId(number << 64), |id| (id.0 >> 32) as u64);
-        }
-        let mut lookahead = Lookahead::default();
-        lookahead.restart();
-        lookahead.move_on(&[name(39), name(40)], DomainId(7), &[], &sequels, &mut entities);
-        for _ in 1..STAGES {
-            lookahead.move_on(&[], DomainId(7), &[], &sequels, &mut entities);
-        }
-        assert_eq!(lookahead.maybe_new, [4 << 32]);
-    }
-
-    #[test]
     fn a32_the_page_beside_an_entity_is_announced_before_any_event_has_used_it() {
         let beside = PageBeside { owner_tag: 0x81, difference: 1 << 120 | 0x5a5a << 40, is_tail: false };
         let owner = |number: u128| Name::new(DomainId(7), EntityId(0x81 << 120 | number << 32));
@@ -269,9 +231,9 @@ mod tests {
         let mut lookahead = Lookahead::default();
         lookahead.restart();
         let mut announce = |name: Name, domain| {
-            lookahead.move_on(&[name], domain, &[beside], &Sequels::default(), &mut entities);
+            lookahead.move_on(&[name], domain, &[beside], &mut entities);
             for _ in 1..STAGES {
-                lookahead.move_on(&[], domain, &[beside], &Sequels::default(), &mut entities);
+                lookahead.move_on(&[], domain, &[beside], &mut entities);
             }
             let page = Name::new(name.domain(), beside.of(name.id()).unwrap());
             [name, page].map(|name| entities.load_recent(&name).is_some())

@@ -22,7 +22,6 @@
 //! | | `parcel.rs`, `visit.rs` | the events for one home, and how that home runs them |
 //! | | `held.rs` | the turn of a stripe that reaches: misses, shares and tries |
 //! | | `reach.rs`, `ground.rs`, `lookahead.rs` | one event of such a turn, the states that it finds, and prefetching |
-//! | | `sequels.rs` | guesses which new entities an event will number, for that prefetching |
 //! | run | `runner.rs`, `results.rs` | what every way runs its steps with, and where their pieces go |
 //! | | `transaction.rs` | runs the members of a transaction, all or none |
 //! | | `evaluate.rs`, `stock.rs` | call a domain that names its entities, and where those lie |
@@ -64,7 +63,6 @@ mod reach;
 mod results;
 mod rules;
 mod runner;
-mod sequels;
 mod sheet;
 mod stock;
 mod stripe;
