@@ -149,25 +149,6 @@ fn g1_state_beyond_memory_survives_kills_other_cores_and_other_budgets() {
     ctl(&["wal", "verify", "--data", path(&site.data())], 0);
 }
 
-#[test]
-fn g33_a_start_takes_the_memory_for_keys_only_if_it_is_told_to() {
-    let site = small_site(Settings::with_checkpoints(vec![vec![0]]));
-    let start = |prefault: bool| {
-        site.more.replace(format!("[memory]\nkeys = \"256MiB\"\nprefault = {prefault}\n"));
-        site.start()
-    };
-    let lazy = start(false);
-    let lazy_mib = peak_kib(&lazy) >> 10;
-    let mut shop = Shop::open(&mut lazy.client(), 100);
-    shop.age(&mut lazy.client(), 100_000);
-    lazy.kill();
-
-    let eager = start(true);
-    let eager_mib = peak_kib(&eager) >> 10;
-    assert!(lazy_mib < 200 && eager_mib >= 256, "{lazy_mib} MiB, and {eager_mib} MiB with prefault");
-    shop.check(&mut eager.client());
-}
-
 fn until_some<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {

@@ -30,7 +30,6 @@ use super::logic::{Logic, logic_start};
 use super::pinning::{on_near_cpus, pin};
 use crate::config::{Agreed, Config, Idle};
 use crate::doing::{Cores, Doing};
-use crate::huge_pages::with_prefaults;
 use crate::reactor::{self, DISK_TAG, Failure, FreshPages, IdlePolicy, Network};
 use crate::reactor::{Mailbox, Notice, Parker, ReactorParts};
 
@@ -112,10 +111,8 @@ impl CoreThread {
                 .iter()
                 .filter(|domain| plan.config.time.hold_timers.iter().any(|name| name == domain.name()));
             let held: Vec<_> = held.map(|domain| domain.id()).collect();
-            let prefaults = plan.config.memory.prefault;
             let panic_guard = CatchUnwind { doing, board: Arc::clone(&board) };
-            let build = || with_prefaults(prefaults, || plan.build(panic_guard));
-            let mut core = match on_near_cpus(pinned, build) {
+            let mut core = match on_near_cpus(pinned, || plan.build(panic_guard)) {
                 Ok(core) => core,
                 Err(error) => return drop(notices.send(Notice::Failed(id, Failure::Read(error)))),
             };

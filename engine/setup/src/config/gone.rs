@@ -5,7 +5,8 @@ use toml::de::{DeTable, DeValue};
 use super::Source;
 
 /// Each is a section and its key.
-const GONE: &[(&str, &str)] = &[("federation", "await_founders"), ("rehearsal", "age_factor")];
+const GONE: &[(&str, &str)] =
+    &[("federation", "await_founders"), ("memory", "prefault"), ("rehearsal", "age_factor")];
 
 /// Takes them out of a file. All else keeps its place in the text, for the line of a refusal.
 pub(super) fn remove(root: &mut DeTable<'_>) {

@@ -18,19 +18,17 @@ pub struct Memory {
     pub entities: Option<u64>,
     /// Whether entities are loaded as soon as an event names them.
     pub prewarm: bool,
-    /// Whether a start takes all pages of the rings of keys (G33).
-    pub prefault: bool,
 }
 
 impl Default for Memory {
     fn default() -> Memory {
-        Memory { keys: None, entities: None, prewarm: true, prefault: false }
+        Memory { keys: None, entities: None, prewarm: true }
     }
 }
 
 impl Memory {
     /// The least that a replica can be given.
-    pub const LEAST: Memory = Memory { keys: Some(0), entities: Some(0), prewarm: true, prefault: false };
+    pub const LEAST: Memory = Memory { keys: Some(0), entities: Some(0), prewarm: true };
 
     /// What each shard gets on this host, where the largest state of any domain has `state_bytes_max`.
     #[must_use]

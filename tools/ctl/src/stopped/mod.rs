@@ -216,12 +216,7 @@ impl Replica {
         let guard: Arc<dyn PanicGuard> = Arc::new(CatchUnwind);
         let (reader, scratch) = (Box::new(self.directory.clone()), Box::new(scratch::ScratchFile::default()));
         let disk = OfflineDisk { reader, identity: self.identity(), scratch };
-        let memory = Memory {
-            keys: Some(bytes / 8),
-            entities: Some(bytes - bytes / 8),
-            prewarm: false,
-            prefault: false,
-        };
+        let memory = Memory { keys: Some(bytes / 8), entities: Some(bytes - bytes / 8), prewarm: false };
         let budget = memory.budget(&self.agreed, domains.state_bytes_max());
         Ok(Retrace::restore(
             disk,
