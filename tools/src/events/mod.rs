@@ -264,6 +264,11 @@ impl EventFile {
         })
     }
 
+    /// Whether some bytes are no UTF-8, and no option says what they are.
+    pub fn lacks_encoding(&self) -> bool {
+        self.text.undecoded_from.is_some() && self.table.encoding.is_none()
+    }
+
     /// Whether its first line is no JSON, and has cells.
     fn looks_like_a_table(&self) -> bool {
         let mut window = self.text.window();
@@ -387,4 +392,4 @@ const A_TABLE: &str =
     "this is no JSON, and looks like a table: say what each row is, as in --each-row inventory/adjust";
 
 const CODE_PAGE_ADVICE: &str = "save the file as UTF-8, which a spreadsheet calls \"CSV UTF-8\", or name its code page, as in \
-    --encoding windows-1252";
+    --encoding windows-1252. A byte order mark outranks that option";

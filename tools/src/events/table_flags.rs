@@ -74,7 +74,7 @@ pub struct TableFlags {
     #[arg(long, requires = "each_row")]
     pub distinct: bool,
 
-    /// The encoding of an old workbook, or of a text without a byte order mark that is not UTF-8, such as windows-1252
+    /// The encoding of an old workbook, or of a text without a byte order mark, such as windows-1252 or utf-16le
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
 
@@ -276,7 +276,7 @@ fn swap(text: &str) -> Result<Swap, String> {
 
 fn encoding(label: &str) -> Result<&'static Encoding, String> {
     Encoding::for_label_no_replacement(label.as_bytes()).ok_or_else(|| {
-        "must be a code page such as windows-1252, iso-8859-2, macintosh or shift_jis".to_owned()
+        "must be utf-16le, utf-16be, or a code page such as windows-1252, iso-8859-2, macintosh or shift_jis".to_owned()
     })
 }
 

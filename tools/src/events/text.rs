@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::ops::Range;
 
 use assize_wire::Hash;
-use encoding_rs::{CoderResult, Encoding, UTF_8};
+use encoding_rs::{CoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
 
 use super::spool::Spool;
@@ -78,6 +78,9 @@ impl Text {
             let line_of = |sign: char| text.find(sign).map(|at| feeds + feeds_in(&text[..at]) + 1);
             if let Some(line) = line_of('\0') {
                 return Err((line, NUL_BYTES.to_owned()));
+            }
+            if is_last && has_replaced && [UTF_16LE, UTF_16BE].contains(&decoder.encoding()) {
+                return Err((feeds + 1, CUT_OR_NO_UTF_16.to_owned()));
             }
             if has_replaced && undecoded_from.is_none() {
                 undecoded_from = line_of(REPLACEMENT_CHARACTER);
@@ -268,6 +271,9 @@ const GZIP: [u8; 2] = [0x1f, 0x8b];
 const NUL_BYTES: &str = "it has NUL bytes. If it is UTF-16 without a byte order mark, give --encoding utf-16le or \
     utf-16be. Otherwise it is no text, or was not written to its end";
 
+const CUT_OR_NO_UTF_16: &str =
+    "it ends within a character of UTF-16. It was cut off, or all or a part of it has another encoding";
+
 /// How files begin that people give by mistake.
 const NO_TEXT: [(&[u8], &str); 6] = [
     (b"\x28\xb5\x2f\xfd", "it is packed with zstd: unpack it into a pipe, and give - as the file"),
@@ -333,7 +339,6 @@ mod tests {
         for (bytes, line) in [
             (&b"{}\n{}\nK\xe4se"[..], Some(3)),
             (b"\xef\xbb\xbf{}\nK\xc3", Some(2)),
-            (b"\xff\xfe{\0\n\0}", Some(2)),
             (b"\xff\xfe\x00\xd8{\0", Some(1)),
             ("\"\u{fffd}\"".as_bytes(), None),
         ] {
@@ -344,6 +349,7 @@ mod tests {
             (&b"{\0}\0"[..], 1, "UTF-16 without a byte order mark, give --encoding"),
             (b"\0{\0}", 1, "UTF-16 without a byte order mark, give --encoding"),
             (b"SKU,Qty\n1,2\0\0\0", 2, "NUL"),
+            (b"\xff\xfe{\0\n\0}", 2, "ends within a character"),
             (&whole[..whole.len() - 5], 0, "gzip is damaged or cut off"),
             (b"PK\x03\x04....", 0, "workbook"),
         ] {

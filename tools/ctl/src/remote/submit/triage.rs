@@ -48,6 +48,14 @@ pub(super) fn triage<'a>(
             write_rejects(rejects.take().filter(|_| is_whole), command, file, &bad)?;
             return Err(refusal(&first, &bad, is_whole, &command.table));
         }
+        // Whoever adds the option afterwards begins a new run, which would apply the good rows again.
+        let is_undecoded = |(why, _): &(&str, Vec<u64>)| why.contains("--encoding");
+        if let Some((why, lines)) = bad.by_cause().into_iter().find(is_undecoded)
+            && file.lacks_encoding()
+        {
+            let why = format!("{why}. Nothing was sent. To leave such rows out, give --encoding utf-8");
+            return Err(malformed(&FileError::new(&file.name, lines[0], why)));
+        }
         file.leave_out(&mut bad).map_err(|error| malformed(&error))?;
         aside::say(format_args!(
             "assizectl: {} bad rows are left out:{}",
