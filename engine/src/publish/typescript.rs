@@ -13,8 +13,9 @@ pub(super) const RULES: &str = "src/rules.ts";
 
 pub(super) fn check_types(project: &Path) -> Result<(), Failure> {
     install(project)?;
-    let compiler = installed(project, "typescript/bin/tsc")
-        .ok_or("this project lacks the package `typescript`: add it to devDependencies, and install it")?;
+    let compiler = installed(project, "typescript/bin/tsc").ok_or_else(|| {
+        "this project lacks `typescript`: add it to devDependencies, and install it".to_owned()
+    })?;
     run(project, "node", &[&compiler.to_string_lossy()], "the check of the types")
 }
 
@@ -88,6 +89,7 @@ fn install(project: &Path) -> Result<(), Failure> {
     }
     Err("node_modules still lacks `tsx` or `@assize/rules`. Both must be in package.json, and Yarn from version 2 on \
          needs `yarn config set nodeLinker node-modules`"
+        .to_owned()
         .into())
 }
 
