@@ -73,7 +73,8 @@ await test("z33_the_build_refuses_an_update_that_cannot_change_its_state", async
     };
     assert.throws(() => checkUpdates([".assize/updates.ts"]), named);
 
-    writeFileSync(".assize/idle.ts", readFileSync("src/rules.ts", "utf8").replace("(it.balance += held.amount)", "it.balance + held.amount"));
+    const template = readFileSync("src/rules.ts", "utf8");
+    writeFileSync(".assize/idle.ts", template.replace("(it.balance += held.amount)", "it.balance + held.amount"));
     await assert.rejects(sandbox(".assize/idle.ts"), /idle.ts:\d+: this function of `update` cannot change its state/);
 });
 

@@ -29,7 +29,8 @@ export function resultsOf(steps: (() => unknown)[]) {
             const text = Object.is(value, -0) ? "-0" : value instanceof Object ? JSON.stringify(value) : String(value);
             const rest = text.slice(32, 300).split("");
             const sum = rest.reduce((it, unit) => (Math.imul(it, 31) + unit.charCodeAt(0)) | 0, text.length);
-            return `${(typeof value).slice(0, 2)}:${text.slice(0, 32).replace(/[^ -~]/g, (unit) => unit.charCodeAt(0).toString(16))}:${sum}`;
+            const start = text.slice(0, 32).replace(/[^ -~]/g, (unit) => unit.charCodeAt(0).toString(16));
+            return `${(typeof value).slice(0, 2)}:${start}:${sum}`;
         } catch (error) {
             return (error as Error).name;
         }

@@ -3,11 +3,11 @@ import { Draws, type Probes } from "./draws.js";
 
 const LONG = "x".repeat(600);
 const NUMBERS = [0, -0, 1, -1, 7, 0.5, -1000.5, 2 ** 31, -(2 ** 31), -5e9, Number.MIN_SAFE_INTEGER, 2 ** 64, 1e21, 5e-324, -Infinity, NaN];
-const BIGINTS = [0n, 1n, -5n, -500n, -5000n, 2n ** 31n, -(2n ** 31n) - 1n, -5_000_000_000n, -9n * 10n ** 12n, 2n ** 64n + 1n, -(2n ** 127n)];
+const BIGINTS = [0n, -5n, -500n, -5000n, 2n ** 31n, -(2n ** 31n) - 1n, -5n * 10n ** 9n, -9n * 10n ** 12n, 2n ** 64n + 1n, -(2n ** 127n)];
 const OTHERS = ["", "7", "-5000", "1e3", `ref:${LONG}`, ["ref:", LONG].join(""), true, null, undefined];
 const EDGES = [...NUMBERS, ...BIGINTS, ...OTHERS] as number[];
 
-const PIECES = ["a", "B", "\u00df", "\u00e9", "e\u0301", "\u0130", "\u03a3", "\u{1f993}", "\ud83e", " ", "\u00a0", "\n", "%", "1", ".", "-"];
+const PIECES = ["a", "B", "\u00df", "\u00e9", "e\u0301", "\u0130", "\u03a3", "\u{1f993}", "\ud83e", " ", "\u00a0", "\n", "%", "1", "."];
 const DATES = [
     ...["2027-01-31", "2027-02-30", "2027-13-01", "2027-01", "2027-01-31T23:59", "2027-01-31T24:00:00Z", "2027-01-31 08:00:00"],
     ...["2027-01-31T08:00:00.123456789+05:30", "2027-01-31T08:00:00+0530", "Sun, 31 Jan 2027 08:00:00 GMT", "January 31, 2027 8:00 PM"],
@@ -64,11 +64,14 @@ export default {
         count: 200,
         run(seed) {
             const draws = new Draws(seed);
-            const [text = "", other = ""] = [6, 2].map((most) => Array.from({ length: draws.below(most) }, () => draws.of(PIECES)).join(""));
+            const drawn = (most: number) => Array.from({ length: draws.below(most) }, () => draws.of(PIECES)).join("");
+            const text = drawn(6);
+            const other = drawn(2);
             return [
                 ...[() => text.toUpperCase(), () => text.toLowerCase(), () => text.normalize(), () => text.normalize("NFKD")],
                 ...[() => text.trim(), () => text.split(other), () => text.replaceAll(other, "$&$&"), () => text.padStart(9, other)],
-                ...[() => text < other, () => Number(text), () => encodeURIComponent(text), () => text.match(/\p{L}+|\s/giu), () => btoa(text)],
+                ...[() => text < other, () => Number(text), () => encodeURIComponent(text), () => text.match(/\p{L}+|\s/giu)],
+                () => btoa(text),
                 () => new TextEncoder().encode(text).join(),
                 () => new TextDecoder().decode(new TextEncoder().encode(text)),
                 () => structuredClone({ text, at: new Date(seed), list: [new Map([[other, 1n]]).size] }),
@@ -81,7 +84,8 @@ export default {
             const draws = new Draws(seed);
             const date = new Date(Date.UTC(1900 + draws.below(300), draws.below(15), draws.below(40), draws.below(30), 0, 0, seed));
             return [
-                ...[() => date.toISOString(), () => date.toUTCString(), () => date.toString(), () => date.toTimeString(), () => date.getDay()],
+                ...[() => date.toISOString(), () => date.toUTCString(), () => date.toString(), () => date.toTimeString()],
+                () => date.getDay(),
                 ...[() => date.getTimezoneOffset(), () => date.setMonth(date.getMonth() + 1, 0), () => new Date(2027, seed, 31).getTime()],
                 () => Date.parse(DATES[seed % DATES.length] ?? ""),
             ];

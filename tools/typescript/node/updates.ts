@@ -143,8 +143,8 @@ class StateUses {
         if (ts.isParenthesizedExpression(parent) || ts.isNonNullExpression(parent) || ts.isArrayLiteralExpression(parent)) {
             return this.mayChangeThrough(parent);
         }
-        const isReturned = parent === this.change || (ts.isReturnStatement(parent) && ts.findAncestor(parent, ts.isFunctionLike) === this.change);
-        return !isReturned && !ts.isExpressionStatement(parent);
+        const returnedBy = ts.isReturnStatement(parent) ? ts.findAncestor(parent, ts.isFunctionLike) : parent;
+        return returnedBy !== this.change && !ts.isExpressionStatement(parent);
     }
 
     /** An id is typed as an object, and is a string. */
@@ -153,7 +153,8 @@ class StateUses {
         if (type.isUnion()) {
             return type.types.some((part) => this.isObject(part));
         }
-        return (type.flags & (BigIntLike | BooleanLike | Null | NumberLike | StringLike | Undefined)) === 0 && type.getSymbol()?.name !== "Id";
+        const plain = BigIntLike | BooleanLike | Null | NumberLike | StringLike | Undefined;
+        return (type.flags & plain) === 0 && type.getSymbol()?.name !== "Id";
     }
 }
 

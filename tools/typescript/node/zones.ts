@@ -11,7 +11,8 @@ const SOURCES = fileURLToPath(new URL("../src/", import.meta.url));
 /** No zone changes its clocks twice within this time. */
 const STEP_MS = 2 * 86_400_000;
 
-const modules = new Map<string, string>();
+/** By the zone, for the next save. */
+const known = new Map<string, string>();
 
 export const zones: Plugin = {
     name: "zones",
@@ -19,9 +20,9 @@ export const zones: Plugin = {
         build.onResolve({ filter: new RegExp(`^${PREFIX}`) }, ({ path }) => ({ path: path.slice(PREFIX.length), namespace: "zone" }));
         build.onLoad({ filter: /./, namespace: "zone" }, ({ path }) => {
             try {
-                const contents =
-                    modules.get(path) ?? `import { Zone } from "./calendar.ts"; export default new Zone(${JSON.stringify(changesOf(path))});`;
-                modules.set(path, contents);
+                const changes = known.get(path) ?? JSON.stringify(changesOf(path));
+                known.set(path, changes);
+                const contents = `import { Zone } from "./calendar.ts"; export default new Zone(${changes});`;
                 return { contents, resolveDir: SOURCES };
             } catch {
                 return { errors: [{ text: `\`${path}\` is no time zone: take a name such as Europe/Berlin` }] };
