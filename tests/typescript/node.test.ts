@@ -10,8 +10,8 @@ import type { rulesFor } from "./probes/rules.js";
 
 process.env.TZ = "UTC";
 
-for (const file of ["language", "money", "calendars", "validation"]) {
-    await test(`z31_a_rule_computes_what_node_computes_${file}`, async () => {
+await test("z31_a_rule_computes_what_node_computes", async () => {
+    for (const file of ["language", "money", "calendars", "validation"]) {
         const { default: probes } = (await import(`./probes/${file}.js`)) as { default: Probes };
         writeFileSync(
             `.assize/${file}.ts`,
@@ -32,5 +32,5 @@ for (const file of ["language", "money", "calendars", "validation"]) {
             }
         }
         assert.deepEqual(differences.slice(0, 20), []);
-    });
-}
+    }
+});

@@ -34,6 +34,7 @@ fn u15_a_table_is_read_by_the_schema_that_a_replica_serves() {
 #[test]
 fn u9_skip_bad_sends_no_part_of_a_table_that_only_lacks_its_encoding() {
     let site = Site::new(Settings::small());
+    site.more.replace("[logic]\ninventory = 4\n".to_owned());
     site.format(&[]);
     let engine = site.start();
     let folder = tempfile::tempdir().unwrap();

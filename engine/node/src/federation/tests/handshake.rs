@@ -74,6 +74,7 @@ fn v1_programs_without_a_version_in_common_refuse_each_other() {
 fn beside_the_release_before(older: usize, in_force: EngineVersion) -> Net {
     let mut configs = vec![simple(0, 3), simple(1, 3)];
     configs[older].identity.speaks = Speaks { lowest: in_force, highest: EngineVersion::V9 };
+    configs[older].logged = in_force;
     let mut net = Net::new(configs);
     net.settle();
     net
