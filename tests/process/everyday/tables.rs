@@ -1,6 +1,7 @@
 //! Tables as people export them.
 
 use std::io::Write;
+use std::process::Stdio;
 
 use serde_json::json;
 
@@ -37,13 +38,13 @@ fn u9_one_run_names_all_bad_lines_and_their_file_can_be_corrected() {
 fn u10_u11_a_repeat_applies_nothing_twice_and_a_retry_only_what_was_rejected() {
     let (shop, sales) = (Shop::open(), "Order,SKU,Qty\nA1,POT,3\nA2,PAN,4\n");
     for key in ["", "--set key={Order}"] {
-        shop.load(COUNT, "SKU,Qty\nPOT,20\nPAN,2\n", "", 0);
+        shop.load(COUNT, "SKU,Qty\nPOT,20\nPAN,2\n", "--again", 0);
         let retry = format!("{key} --retry-rejected");
         for options in [key, key, &retry] {
             shop.load(SELL, sales, options, 11);
         }
         assert_eq!(shop.stock(["POT", "PAN"]), json!([17, 2]));
-        shop.load(COUNT, "SKU,Qty\nPAN,9\n", "", 0);
+        shop.load(COUNT, "SKU,Qty\nPAN,9\n", "--again", 0);
         shop.load(SELL, sales, &retry, 0);
         assert_eq!(shop.stock(["POT", "PAN"]), json!([17, 5]));
     }
@@ -52,6 +53,73 @@ fn u10_u11_a_repeat_applies_nothing_twice_and_a_retry_only_what_was_rejected() {
         shop.load(SELL, "Order,SKU,Qty\nB1,POT,1\nB2,PAN,6\n", options, 11);
     }
     assert_eq!(shop.stock(["POT", "PAN"]), json!([15, 5]));
+}
+
+const ADJUST: &str =
+    "submit --each-row inventory/adjust --set item=sku:1:{SKU} --set delta={Qty} --set reason=0";
+
+#[test]
+fn u10_no_row_takes_effect_twice_without_again() {
+    let shop = Shop::open();
+    shop.load(COUNT, "SKU,Qty\nPOT,10\nPAN,10\nWOK,10\n", "", 0);
+    let stock = || shop.stock(["POT", "PAN", "WOK"]);
+    let day = "SKU,Qty\nPOT,1\nPAN,2\nWOK,3\n";
+    shop.load(ADJUST, day, "", 0);
+    for (table, options) in [
+        (day.to_owned(), ""),
+        (day.to_owned(), "--decimal point"),
+        (day.replace('\n', "\r\n"), ""),
+        (day.replace("PAN,2", "PAN,4"), ""),
+        (format!("{day}POT,7\n"), ""),
+    ] {
+        says(&shop.load(ADJUST, table, options, 2), &["--again", "Nothing was sent"]);
+    }
+    assert_eq!(stock(), json!([11, 12, 13]));
+    shop.load(ADJUST, day, "--again", 0);
+    let next_day = "SKU,Qty\nPOT,1\nPAN,-70\nWOK,5\n";
+    shop.load(ADJUST, next_day, "--rejects bad.csv", 11);
+    for corrected in [next_day.replace("-70", "-2"), "SKU,Qty\nPAN,-2\nWOK,5\n".to_owned()] {
+        says(&shop.load(ADJUST, corrected, "", 2), &["may have applied", "--rejects", "--again"]);
+    }
+    assert_eq!(stock(), json!([13, 14, 21]));
+}
+
+#[test]
+fn u11_a_rejected_row_takes_effect_once_by_its_file_and_by_a_retry() {
+    let shop = Shop::open();
+    shop.load(COUNT, "SKU,Qty\nPOT,10\nPAN,0\n", "", 0);
+    let sales = "SKU,Qty\nPOT,-1\nPAN,-3\n";
+    shop.load(ADJUST, sales, "--rejects bad.csv", 11);
+    shop.load(COUNT, "SKU,Qty\nPAN,9\n", "", 0);
+    for _ in 0..2 {
+        shop.ctl(&format!("{ADJUST} bad.csv"), 0);
+        shop.load(ADJUST, sales, "--retry-rejected", 0);
+    }
+    assert_eq!(shop.stock(["POT", "PAN"]), json!([9, 6]));
+}
+
+#[test]
+fn u10_of_commands_that_overlap_only_one_sends_the_file() {
+    let shop = Shop::open();
+    shop.load(COUNT, "SKU,Qty\nPOT,0\n", "", 0);
+    shop.write("table", format!("SKU,Qty\n{}", "POT,1\n".repeat(3000)));
+    let start = |_| {
+        let mut command = crate::site::assizectl();
+        command.current_dir(&shop.folder).env("XDG_STATE_HOME", shop.folder.path());
+        command.args(ADJUST.split(' ')).args(["table", "--http", &shop.engine.http()]);
+        command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+    };
+    let mut codes = [0; 3].map(start).map(|mut command| command.wait().unwrap().code().unwrap());
+    codes.sort_unstable();
+    assert_eq!((codes, shop.stock(["POT"])), ([0, 2, 2], json!([3000])));
+}
+
+#[test]
+fn u38_two_names_that_look_equal_are_refused() {
+    let shop = Shop::open();
+    let table = "SKU,Qty\nRen\u{e9}e,1\nRene\u{301}e,2\nAlder\u{a0}Works,3\nAlder Works,4\nZoe\u{308},5\n";
+    says(&shop.load(COUNT, table, "", 2), &["line 3", "in line 2", "u{301}", "2 lines are bad", "--text"]);
+    shop.load(COUNT, table, "--text SKU", 0);
 }
 
 #[test]
@@ -71,7 +139,8 @@ fn an_order_is_neither_split_nor_merged_nor_sent_in_part() {
 #[test]
 fn u13_an_item_that_is_counted_twice_is_named_added_up_or_refused() {
     let (shop, table) = (Shop::open(), "SKU,Qty\nPOT,5\nPAN,1\nPOT,6\n");
-    says(&shop.load(COUNT, table, "", 0), &["warning", "POT", "lines 2, 4"]);
+    says(&shop.load(COUNT, table, "", 2), &["POT", "2 lines: 2, 4", "--repeated sum"]);
+    shop.load(COUNT, table, "--repeated last", 0);
     assert_eq!(shop.stock(["POT"]), json!([6]));
     shop.load(COUNT, table, "--repeated sum", 0);
     shop.load(COUNT, table, "--repeated refuse", 2);

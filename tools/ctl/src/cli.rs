@@ -149,13 +149,16 @@ pub struct SubmitCommand {
     /// Write bad and rejected rows to this CSV file, which you can correct and send with the same options
     #[arg(long, value_name = "FILE", requires = "each_row", conflicts_with = "accepted")]
     pub rejects: Option<PathBuf>,
-    /// What it means if several rows count one item [default: last, with a warning]
+    /// What it means if several rows count one item [default: refuse]
     #[arg(long, value_enum, requires = "each_row", conflicts_with = "all_by")]
     pub repeated: Option<assize_tools::events::Repeated>,
     /// Repeat a command that ended with 11, and give only its rejected events another try
     #[arg(long, conflicts_with = "accepted")]
     pub retry_rejected: bool,
-    /// Send all events without a key as new ones, although this command was interrupted or ended with 11
+    /// Send dated rows also behind one that is rejected, which can then never get its date. It is much faster
+    #[arg(long, requires = "each_row")]
+    pub keep_going: bool,
+    /// Send all events without a key as new ones, although an earlier command has sent them
     #[arg(long, conflicts_with_all = ["run", "retry_rejected"])]
     pub again: bool,
     /// Take lines of `backup events`. They get today's time, so their outcomes may change

@@ -59,7 +59,7 @@ Exit codes:
    2  the command line, a file or an event is wrong; the message says why
    4  data directory refused: not formatted, formatted already, in use, or corrupted; or a backup lacks something
   10  a required replica did not answer; the message says what each said
-  11  the answer is no: an event rejected, an entity absent, a replica not ready or not gone, leadership kept, a log damaged";
+  11  the answer is no: an event rejected or a fault, an entity absent, a replica not ready or not gone, leadership kept, a log damaged";
 
 /// Why a command has no answer.
 #[derive(Debug, thiserror::Error)]
@@ -191,6 +191,7 @@ impl Ended {
             Ended::Unanswered(_) => Exit::Unanswered,
             Ended::Problem { status: 400..=403 | 405..=407 | 411..=499, .. } => Exit::Usage,
             Ended::No(_) | Ended::Problem { status: 404 | 410, .. } => Exit::No,
+            Ended::Problem { document, .. } if document["title"] == "Domain fault" => Exit::No,
             Ended::Problem { .. } => Exit::Unanswered,
             Ended::Directory(_)
             | Ended::NotThere(_)

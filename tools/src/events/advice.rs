@@ -77,7 +77,7 @@ impl EventFile {
         let digits =
             value.as_f64().map_or_else(|| value.as_str().map(str::to_owned), |it| Some(it.to_string()))?;
         let scale = self.table.scale.iter().find(|(other, _)| other.eq_ignore_ascii_case(column));
-        let given = scale.map_or(Factor::ONE, |(_, factor)| *factor);
+        let given = scale.map_or(Factor::ONE, |(_, scale)| scale.fixed());
         // 5.50 has lost its zero here, and is not meant in tenths.
         let zeros = "0".repeat(digits.split_once('.')?.1.len().max(if scale.is_none() { 2 } else { 1 }));
         let rounding = format!("To round it, give --round {}", quoted(column.to_owned()));

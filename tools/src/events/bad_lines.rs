@@ -18,19 +18,26 @@ pub(super) struct BadLine {
     pub(super) why: Arc<str>,
     /// The number of the retry under which a rejected row may go again; else 0.
     pub(super) retry: u32,
+    /// The key under which it was first sent.
+    pub(super) key: Option<Box<str>>,
 }
 
 impl BadLines {
     /// The first cause of a line stays.
     pub fn add(&mut self, line: u64, why: &str) {
-        self.add_for_retry(line, why, 0);
+        self.insert(line, why, 0, None);
     }
 
-    /// The same for a row whose key is used up.
-    pub fn add_for_retry(&mut self, line: u64, why: &str, retry: u32) {
+    /// The same for a row that was sent under this key, which may be used up.
+    pub fn add_sent(&mut self, line: u64, why: &str, key: &str, is_used_up: bool) {
+        let (first, next) = super::next_retry(key);
+        self.insert(line, why, if is_used_up { next } else { next - 1 }, Some(first.into()));
+    }
+
+    fn insert(&mut self, line: u64, why: &str, retry: u32, key: Option<Box<str>>) {
         let why: Arc<str> = self.words.get(why).cloned().unwrap_or_else(|| why.into());
         self.words.insert(Arc::clone(&why));
-        self.lines.entry(line).or_insert(BadLine { why, retry });
+        self.lines.entry(line).or_insert(BadLine { why, retry, key });
     }
 
     /// How many they are.

@@ -29,7 +29,7 @@ impl Column {
         Ok(Column {
             name: name.to_owned(),
             place,
-            scale: flags.scale.iter().find(|(other, _)| is_it(other)).map(|(_, factor)| *factor),
+            scale: flags.scale.iter().find(|(other, _)| is_it(other)).map(|(_, scale)| scale.fixed()),
             rounds: flags.round.iter().any(|other| is_it(other)),
             is_text: flags.text.iter().any(|other| is_it(other)),
             filling: flags.empty.iter().find(|(other, _)| is_it(other)).map(|(_, text)| text.clone()),

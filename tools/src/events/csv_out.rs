@@ -41,7 +41,7 @@ fn ends_oddly(cell: &str) -> bool {
 
 /// The first column of a list of entities. It, or the column of problems, marks a table as written here.
 pub const ENTITY: &str = "entity";
-/// The first columns of a file of rejects: why a row is there, and how often its key was rejected.
+/// The first columns of a file of rejects: why a row is there, and how often which key was rejected.
 pub(super) const PROBLEM: &str = "assize_problem";
 pub(super) const RETRY: &str = "assize_retry";
 /// The third one, if `--set` has a `rowid(…)`.

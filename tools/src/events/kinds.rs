@@ -81,7 +81,7 @@ impl Kind {
 }
 
 /// One step from an event to a nested member.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Step {
     Member(String),
     Item(usize),
@@ -116,6 +116,16 @@ impl Target {
         Some(Target { path, kind: Kind::of(schema) })
     }
 
+    /// Whether the event itself is a list, and this is in one of its items.
+    pub(super) fn is_item(&self) -> bool {
+        matches!(self.path[0], Step::Item(_))
+    }
+
+    /// The item of a list that it is a member of.
+    pub(super) fn item(&self) -> Option<&[Step]> {
+        self.path.split_last().map(|(_, item)| item).filter(|item| matches!(item.last(), Some(Step::Item(_))))
+    }
+
     /// Puts a value into an event. An empty cell makes nothing, so an optional object of empty cells is left out.
     pub(super) fn put(&self, value: Value, event: &mut Value) -> Option<()> {
         let steps = if value.is_null() { &self.path[..1] } else { &self.path[..] };
@@ -135,6 +145,21 @@ impl Target {
             Value::Null if matches!(self.path.get(1), Some(Step::Item(_))) => as_list(slot).map(drop),
             Value::Null => Some(()),
             value => slot.is_null().then(|| *slot = value),
+        }
+    }
+}
+
+/// Takes these items out of their lists.
+pub(super) fn remove_items(event: &mut Value, mut items: Vec<&[Step]>) {
+    items.sort_unstable();
+    for item in items.into_iter().rev() {
+        let Some((Step::Item(at), path)) = item.split_last() else { continue };
+        let list = path.iter().try_fold(&mut *event, |json, step| match step {
+            Step::Member(name) => json.get_mut(name),
+            Step::Item(at) => json.get_mut(at),
+        });
+        if let Some(list) = list.and_then(Value::as_array_mut).filter(|list| *at < list.len()) {
+            list.remove(*at);
         }
     }
 }

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::EventFile;
 use super::amount::Amount;
 use super::column::Column;
+use super::currency::{CURRENCY, Currencies};
 use super::header::Header;
 use super::ids::{RowId, push_uuid, uuid_of};
 use super::kinds::{Kind, Target};
@@ -28,7 +29,7 @@ pub(super) struct Member<'a> {
 }
 
 enum Form {
-    Amount(Amount),
+    Amount(Box<Amount>),
     Joined(Vec<Piece>),
 }
 
@@ -53,9 +54,13 @@ impl<'a> Member<'a> {
         let target = Target::of(schema, &name);
         let column = |name: &str| Column::of(name, header, &file.table);
         // Any text is a key, also one that looks like a number.
-        let amount = if name == KEY { None } else { Amount::of(&setting.parts, &target.kind, column)? };
+        let has_currency = currency_beside(&name, schema).is_some();
+        let amount = match name.as_str() {
+            KEY => None,
+            _ => Amount::of(&setting.parts, &target.kind, has_currency, header, &file.table)?,
+        };
         let form = match amount {
-            Some(amount) => amount.check_signs(header.below()).map(|()| Form::Amount(amount))?,
+            Some(amount) => Form::Amount(Box::new(amount)),
             None => Form::Joined(pieces(&setting.parts, header, &column, row_ids)?),
         };
         let cuts = file.table.cut.contains(&name);
@@ -72,6 +77,32 @@ impl<'a> Member<'a> {
 
     pub(super) fn is_amount(&self) -> bool {
         matches!(self.form, Form::Amount(_))
+    }
+
+    pub(super) fn currencies(&self) -> Option<&Currencies> {
+        if let Form::Amount(amount) = &self.form { Some(&amount.currencies) } else { None }
+    }
+
+    /// The places of the cells that become a name, or an id by `uuid(…)`. `--text` takes a column out.
+    pub(super) fn places_of_names(&self) -> Vec<usize> {
+        let Form::Joined(pieces) = &self.form else { return Vec::new() };
+        let is_name = matches!(self.target.kind, Kind::Name { .. } | Kind::Unknown) && !self.is_listed;
+        let named = pieces.iter().flat_map(|piece| match piece {
+            Piece::Uuid(inner) => &inner[..],
+            _ if is_name => std::slice::from_ref(piece),
+            _ => &[],
+        });
+        let place = |piece: &Piece| match piece {
+            Piece::Cell(column) if !column.is_text => Some(column.place),
+            _ => None,
+        };
+        named.filter_map(place).collect()
+    }
+
+    /// The time that it sends for this row, as a text. None if it is no time.
+    pub(super) fn time_in(&self, row: &Row) -> Option<Result<String, String>> {
+        let Form::Joined(pieces) = &self.form else { return None };
+        (self.target.kind == Kind::Time).then(|| written_time(pieces, row).map(|(text, _)| text))
     }
 
     /// Whether it is a time, or a key that holds one.
@@ -285,8 +316,14 @@ fn only_column(pieces: &[Piece]) -> Option<&Column> {
     }
 }
 
-/// Without a zone, a workbook's time is in UTC. Any other one stays without: its domain takes it as UTC, or refuses it.
-fn time(pieces: &[Piece], row: &Row, flags: &TableFlags) -> Result<Value, String> {
+/// The name of the member for the currency of this one, if the schema has one.
+pub(super) fn currency_beside(member: &str, schema: &Value) -> Option<String> {
+    let name = format!("{}{CURRENCY}", &member[..member.rfind('.').map_or(0, |point| point + 1)]);
+    (name != member && Target::of(schema, &name).kind != Kind::Unknown).then_some(name)
+}
+
+/// Its text, and whether a workbook's date is a part of it.
+fn written_time(pieces: &[Piece], row: &Row) -> Result<(String, bool), String> {
     let mut text = String::new();
     let mut is_of_a_sheet = false;
     for piece in pieces {
@@ -300,6 +337,12 @@ fn time(pieces: &[Piece], row: &Row, flags: &TableFlags) -> Result<Value, String
             Piece::Uuid(_) | Piece::RowId(..) => return Err("it is a time, and no id".to_owned()),
         }
     }
+    Ok((text, is_of_a_sheet))
+}
+
+/// Without a zone, a workbook's time is in UTC. Any other one stays without: its domain takes it as UTC, or refuses it.
+fn time(pieces: &[Piece], row: &Row, flags: &TableFlags) -> Result<Value, String> {
+    let (text, is_of_a_sheet) = written_time(pieces, row)?;
     if text.trim().is_empty() {
         return Ok(Value::Null);
     }

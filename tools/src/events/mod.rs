@@ -18,10 +18,10 @@
 //! | `gather.rs` | transactions of a table |
 //! | `shape.rs` | rows whose cells have slipped |
 //! | `member.rs`, `kinds.rs` | members from cells, as the domain's schema asks |
-//! | `amount.rs`, `money.rs`, `cells.rs`, `exact.rs` | numbers as banks and spreadsheets write them |
+//! | `amount.rs`, `money.rs`, `currency.rs`, `cells.rs`, `exact.rs` | numbers as banks and spreadsheets write them |
 //! | `times.rs`, `names.rs`, `ids.rs` | dates, names that are none, and ids that follow from cells |
-//! | `spellings.rs` | which entities events name, and two names for one |
-//! | `run_keys.rs` | keys for events that have none, the same each time |
+//! | `spellings.rs`, `lookalikes.rs` | which entities events name, and two names for one |
+//! | `run_keys.rs`, `retries.rs` | keys for events that have none and for their retries, the same each time |
 
 mod advice;
 mod amount;
@@ -29,6 +29,7 @@ mod bad_lines;
 mod cells;
 mod column;
 mod csv_out;
+mod currency;
 mod documents;
 mod encoder;
 mod exact;
@@ -38,6 +39,7 @@ mod header;
 mod ids;
 mod kinds;
 mod layout;
+mod lookalikes;
 mod member;
 mod money;
 mod names;
@@ -47,6 +49,7 @@ mod origin;
 mod plan;
 mod recounts;
 mod rejects;
+mod retries;
 mod rows;
 mod run_keys;
 mod shape;
@@ -83,13 +86,15 @@ pub use self::exact::Factor;
 use self::gather::Gatherer;
 pub use self::gather::too_large;
 pub use self::given::{EVENT_MEMBERS, GivenEvent, Group, What};
+pub use self::money::{Sides, Sign};
 pub use self::origin::{Origin, position_text, to_hex};
 pub use self::recounts::{Recounts, Repeated};
-pub use self::rejects::{Rejects, next_retry, retry_key};
+pub use self::rejects::Rejects;
+pub use self::retries::{next_retry, retry_key};
 pub use self::run_keys::{BLOCK_EVENTS, Keys, Place, Run};
 pub use self::spellings::{Mentions, Spellings};
 use self::table::Table;
-pub use self::table_flags::{OrderBy, RowEvent, Setting, Swap, TableFlags};
+pub use self::table_flags::{Hidden, OrderBy, RowEvent, Scale, Setting, Swap, TableFlags};
 use self::tally::Tally;
 use self::text::Text;
 pub use self::times::{DateOrder, Zone};
@@ -262,6 +267,23 @@ impl EventFile {
         changed.fold(format!("{}\n{}", self.hash, self.table.fingerprint()), |all, (how, rows)| {
             format!("{all}\n{how} {rows}")
         })
+    }
+
+    /// What each row is, if it is a table.
+    pub fn row_event(&self) -> Option<&RowEvent> {
+        self.table.each_row.as_ref()
+    }
+
+    /// Whether a row does no harm when it is sent again: it has an id that its domain keeps, or it is a count.
+    pub fn has_safe_repeats(&self) -> bool {
+        let has_id = |table: Table<'_>| table.has_row_ids() || table.is_of_transfers();
+        self.row_event().is_some_and(|row| row.event == "count") || self.table().is_ok_and(has_id)
+    }
+
+    /// Whether its rows are history, which takes no date before its last one.
+    pub fn is_dated(&self) -> bool {
+        let is_history = |table: &Table<'_>| self.table.order_by.is_some() || table.is_of_transfers();
+        self.table().is_ok_and(|table| table.sends_time() && is_history(&table))
     }
 
     /// Whether some bytes are no UTF-8, and no option says what they are.

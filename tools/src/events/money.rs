@@ -1,6 +1,8 @@
 //! Amounts as banks write them: with a currency, and with a side such as `CR` in place of a sign (U18).
 
-use super::cells::{Decimal, number};
+use clap::ValueEnum;
+
+use super::cells::{Decimal, has_exponent, number};
 use super::exact::Exact;
 use crate::shown::shown;
 
@@ -8,6 +10,43 @@ use crate::shown::shown;
 pub(super) struct Money<'a> {
     pub(super) amount: Exact,
     pub(super) currency: Option<&'a str>,
+}
+
+impl Money<'_> {
+    /// The sign that its cell shows, if any.
+    pub(super) fn sign_in(&self, cell: &str) -> Option<Sign> {
+        let is_credit = cell.split(|c: char| !c.is_alphabetic()).any(|word| is_debit(word) == Some(false));
+        if self.amount.is_negative {
+            return Some(Sign::Minus);
+        }
+        (is_credit || cell.contains('+') && !has_exponent(cell)).then_some(Sign::Plus)
+    }
+}
+
+/// Of an amount.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Sign {
+    /// It is money that came
+    Plus,
+    /// It is money that left, as on the statement of a credit card
+    Minus,
+}
+
+/// What `--sides` says.
+#[derive(Clone, Debug)]
+pub struct Sides {
+    pub(super) credit: String,
+    pub(super) debit: String,
+}
+
+impl Sides {
+    pub(super) fn of(text: &str) -> Result<Sides, String> {
+        let words = text.to_lowercase();
+        let words = words.split_once(',').map(|(credit, debit)| (credit.trim(), debit.trim()));
+        let (credit, debit) =
+            words.filter(|(credit, debit)| credit != debit).ok_or("expected two words, such as K,D")?;
+        Ok(Sides { credit: credit.to_owned(), debit: debit.to_owned() })
+    }
 }
 
 /// None if the cell is no amount.
@@ -35,16 +74,21 @@ pub(super) fn money(cell: &str, decimal: Option<Decimal>) -> Result<Option<Money
 }
 
 /// An amount whose side stands in another cell.
-pub(super) fn with_side(amount: Exact, side: &str) -> Result<Exact, String> {
+pub(super) fn with_side(amount: Exact, side: &str, sides: Option<&Sides>) -> Result<Exact, String> {
     let is_one_of = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(side));
+    let unknown = || format!("{} is no side of an account: name both, as in --sides K,D", shown(side));
     let is_debit = match is_debit(side) {
+        _ if let Some(Sides { credit, debit }) = sides => {
+            let word = side.to_lowercase();
+            (word == *debit || word == *credit).then_some(word == *debit).ok_or_else(unknown)?
+        }
         Some(is_debit) => is_debit,
         None if is_one_of(&["D", "S", "Af", "Soll", "out", "-"]) => true,
         None if is_one_of(&["C", "H", "Bij", "Haben", "in", "+"]) => false,
         None if side.is_empty() => {
             return Err("its side is empty: say what that means, as in --empty COLUMN=DR".to_owned());
         }
-        None => return Err(format!("{} is no side of an account, such as CR or DR", shown(side))),
+        None => return Err(unknown()),
     };
     let cell = format!("{amount} {side}");
     on_side(amount, is_debit).ok_or_else(|| both_ways(&cell))
@@ -129,7 +173,7 @@ fn is_currency(word: &str) -> bool {
     }) || CURRENCIES.split(' ').any(|known| known == word.trim_end_matches('.'))
 }
 
-fn is_symbol(c: char) -> bool {
+pub(super) fn is_symbol(c: char) -> bool {
     matches!(c, '$' | '£' | '¥' | '฿' | '￥' | '\u{20a0}'..='\u{20bf}')
 }
 

@@ -4,9 +4,8 @@ use std::cmp::{Ordering, Reverse};
 
 use jiff::civil::DateTime;
 
-use super::rows::{Row, Span};
-use super::table_flags::{OrderBy, TableFlags};
-use super::times::{Moment, as_local};
+use super::rows::Span;
+use super::table_flags::OrderBy;
 
 /// Where to find a row again. Its cells stay on the disk.
 pub(super) struct Stop {
@@ -14,12 +13,6 @@ pub(super) struct Stop {
     pub(super) time: Option<DateTime>,
     pub(super) span: Span,
     pub(super) ids: Vec<u128>,
-}
-
-/// The time by which a row is sorted.
-pub(super) fn time_of(row: &Row, place: usize, flags: &TableFlags) -> Result<DateTime, String> {
-    let moment = Moment::of(&as_local(row.typed(place)), flags);
-    moment.map(|moment| moment.in_utc()).map_err(|why| format!("--order-by: {why}"))
 }
 
 /// Sorts stops that are in the file's order. False if it has several rows, and nothing shows which way they run.

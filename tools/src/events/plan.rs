@@ -1,15 +1,18 @@
 //! What the options make of a table's columns. An option that would have no effect is refused.
 
+use jiff::civil::DateTime;
+
 use super::EventFile;
 use super::column::undecoded;
 use super::csv_out::ADDED;
 use super::header::Header;
 use super::ids::RowId;
 use super::kinds::Kind;
-use super::member::{Member, OF_THE_ROW};
+use super::member::{Member, OF_THE_ROW, currency_beside};
 use super::rows::Row;
 use super::table_flags::{Setting, Swap, TableFlags};
 use super::text::is_undecoded;
+use super::times::{Moment, as_local};
 use crate::shown::shown;
 
 pub(super) struct Plan<'a> {
@@ -19,8 +22,10 @@ pub(super) struct Plan<'a> {
     pub(super) of_row: Vec<Member<'a>>,
     /// A member stands within another one.
     pub(super) is_nested: bool,
-    /// Where `of_event` has the amount of `--swap`, and its two members.
-    pub(super) swap: Option<[usize; 3]>,
+    /// Where `of_event` has the amount of each `--swap`, and its two members.
+    pub(super) swaps: Vec<[usize; 3]>,
+    /// And each amount that has a currency beside it, with that.
+    pub(super) currencies: Vec<[usize; 2]>,
     /// The column of `--order-by`.
     pub(super) order: Option<usize>,
     /// Each column of `--skip`, with its text in lower case.
@@ -39,9 +44,16 @@ impl<'a> Plan<'a> {
         if let Some(name) = settings.iter().map(|setting| &setting.member).find(|name| is_undecoded(name)) {
             return Err(undecoded(name, name));
         }
+        let mut member_of = |setting: &Setting| Member::of(setting, header, file, row_ids);
         settings.sort_by(|one, other| one.member.cmp(&other.member));
-        let members = settings.iter().map(|setting| Member::of(setting, header, file, row_ids));
-        let members = members.collect::<Result<Vec<Member<'a>>, String>>()?;
+        let mut members = settings.iter().map(&mut member_of).collect::<Result<Vec<Member<'a>>, String>>()?;
+        let amounts = members.iter().filter(|member| member.is_amount());
+        let beside: Vec<String> = amounts.filter_map(|it| currency_beside(&it.name, &file.schema)).collect();
+        for name in beside {
+            if let Err(at) = members.binary_search_by(|member| member.name.cmp(&name)) {
+                members.insert(at, member_of(&Setting::empty(name))?);
+            }
+        }
         if let Some(pair) = members.windows(2).find(|pair| pair[0].name == pair[1].name) {
             return Err(format!("the member {} is set twice", shown(&pair[0].name)));
         }
@@ -52,8 +64,9 @@ impl<'a> Plan<'a> {
         let skipped =
             flags.skip.iter().map(|(column, text)| Ok((header.place(column)?, text.to_lowercase())));
         Ok(Plan {
-            is_nested: of_event.iter().any(|member| member.target.path.len() > 1),
-            swap: flags.swap.as_ref().map(|swap| swapped(swap, &of_event)).transpose()?,
+            is_nested: of_event.iter().any(|member| member.target.path.len() > 1 || member.target.is_item()),
+            swaps: flags.swap.iter().map(|swap| swapped(swap, &of_event)).collect::<Result<_, _>>()?,
+            currencies: (0..of_event.len()).filter_map(|at| with_currency(at, &of_event, file)).collect(),
             order: flags.order_by.as_ref().map(|by| header.place(&by.column)).transpose()?,
             skipped: skipped.collect::<Result<_, String>>()?,
             of_event,
@@ -63,6 +76,15 @@ impl<'a> Plan<'a> {
 
     pub(super) fn members(&self) -> impl Iterator<Item = &Member<'a>> {
         self.of_event.iter().chain(&self.of_row)
+    }
+
+    /// The time by which `--order-by` sorts a row: all that its event gets with this column, or else the cell's.
+    pub(super) fn time_of(&self, row: &Row, place: usize, flags: &TableFlags) -> Result<DateTime, String> {
+        let mut members = self.of_event.iter().filter(|member| member.places().contains(&place));
+        let text =
+            members.find_map(|member| member.time_in(row)).unwrap_or_else(|| Ok(as_local(row.typed(place))));
+        let moment = text.and_then(|text| Moment::of(text.trim(), flags));
+        moment.map(|moment| moment.in_utc()).map_err(|why| format!("--order-by: {why}"))
     }
 
     /// The columns in which a character that cannot be decoded may hide a text of `--skip`.
@@ -132,12 +154,23 @@ fn check_members(flags: &TableFlags, members: &[Member<'_>]) -> Result<(), Strin
             "--time-zone has no effect: by the domain's schema, no member that is set is a time".to_owned()
         );
     }
+    if let Some(swap) =
+        flags.swap.iter().find(|swap| flags.swap.iter().filter(|it| it.amount == swap.amount).count() > 1)
+    {
+        return Err(format!("--swap names the amount {} twice", shown(&swap.amount)));
+    }
     if flags.distinct && flags.all_by.is_some() {
         return Err(
             "--distinct would take rows out of their transactions: leave it or --all-by out".to_owned()
         );
     }
     Ok(())
+}
+
+fn with_currency(amount: usize, members: &[Member<'_>], file: &EventFile) -> Option<[usize; 2]> {
+    let name =
+        currency_beside(&members[amount].name, &file.schema).filter(|_| members[amount].is_amount())?;
+    Some([amount, members.iter().position(|member| member.name == name)?])
 }
 
 fn swapped(swap: &Swap, members: &[Member<'_>]) -> Result<[usize; 3], String> {

@@ -9,6 +9,7 @@ use tempfile::NamedTempFile;
 
 use super::csv_out::{ADDED, PROBLEM, RETRY, csv_row};
 use super::ids;
+use super::retries::retry_in;
 use super::rows::Row;
 use super::times::as_local;
 use super::{BadLines, EventFile, FileError, Mistake};
@@ -101,26 +102,13 @@ impl Rejects {
         }
         while let Some(row) = table.pass_row().map_err(unreadable)? {
             let Some(line) = bad.get(row.line) else { continue };
-            let before: u32 = old_retry.and_then(|at| row.cell(at).parse().ok()).unwrap_or(0);
+            let (before, old_key) = old_retry.and_then(|at| retry_in(row.cell(at))).unwrap_or_default();
+            let key = line.key.as_deref().or(old_key).unwrap_or_default();
+            let retry = format!("{} {key}", line.retry.max(before));
             let problem = format!("line {}: {}", row.line, line.why);
-            write([&problem, &line.retry.max(before).to_string(), &ids::to_cell(&row.ids)], row, false)?;
+            write([&problem, retry.trim_end(), &ids::to_cell(&row.ids)], row, false)?;
         }
         out.into_inner().map_err(io::IntoInnerError::into_error)?.as_file().sync_all()?;
         self.new.persist(&self.path).map(drop).map_err(|failed| failed.error)
     }
 }
-
-/// A rejection uses its key up. This is the key of a retry, which follows from the first, so it too applies once.
-pub fn retry_key(first: &str, retry: u32) -> String {
-    format!("{first}{RETRY_MARK}{retry}")
-}
-
-/// The first key, and the number of the retry that follows this key.
-pub fn next_retry(key: &str) -> (&str, u32) {
-    let next = key
-        .rsplit_once(RETRY_MARK)
-        .and_then(|(first, retry)| Some((first, retry.parse::<u32>().ok()?.checked_add(1)?)));
-    next.unwrap_or((key, 1))
-}
-
-const RETRY_MARK: &str = "#assize-retry-";

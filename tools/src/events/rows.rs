@@ -144,6 +144,14 @@ impl Row {
         }
     }
 
+    /// Makes one cell of this one and all behind it.
+    pub(super) fn join_from(&mut self, at: usize, separator: char) {
+        while self.ends.len() > at + 1 {
+            let end = self.ends.remove(at);
+            self.text.replace_range(end..=end, separator.encode_utf8(&mut [0; 4]));
+        }
+    }
+
     pub(super) fn cells(&self) -> impl Iterator<Item = &str> {
         (0..self.len()).map(|at| self.cell(at))
     }

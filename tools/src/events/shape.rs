@@ -75,7 +75,7 @@ impl Shape {
         {
             return Err(format!(
                 "it has {cells} cells, and the header {columns}: the row is longer than the header and the other rows. \
-                 Put a cell that holds a separator in quotes"
+                 Put a cell that holds a separator in quotes. If only the last column goes on, give --long-rows"
             ));
         }
         // A cut within a column that no event uses changes nothing in this row.

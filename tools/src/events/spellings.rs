@@ -117,6 +117,7 @@ impl<'a> Spellings<'a> {
     /// # Errors
     /// [`FileError`] when the file cannot be read again.
     pub fn add_twins(mut self, bad: &mut super::BadLines) -> Result<(), FileError> {
+        self.file.add_lookalikes(bad);
         if self.unusual.is_empty() {
             return Ok(());
         }

@@ -13,15 +13,16 @@ use super::gather::Groups;
 use super::given::{self, GivenEvent, What};
 use super::header::{Header, Naming};
 use super::ids::{self, RowId};
+use super::kinds;
 use super::member::{KEY, Member};
 use super::order::{self, Stop};
 use super::plan::Plan;
 use super::rows::{CellType, Row, Rows};
 use super::shape::Shape;
-use super::table_flags::RowEvent;
+use super::table_flags::{Hidden, RowEvent};
 use super::tally::Tally;
 use super::text::is_undecoded;
-use super::{EventFile, Mistake, Repeated, retry_key};
+use super::{EventFile, Mistake, Repeated, retries, retry_key};
 use crate::shown::shown;
 
 /// The events of a table.
@@ -160,6 +161,15 @@ impl<'a> Table<'a> {
         !self.row_ids.is_empty()
     }
 
+    /// Whether its events name themselves as the ledger's do.
+    pub(super) fn is_of_transfers(&self) -> bool {
+        self.plan.of_event.iter().any(|member| member.name.rsplit('.').next() == Some("transfer"))
+    }
+
+    pub(super) fn sends_time(&self) -> bool {
+        self.plan.of_event.iter().any(|member| member.target.kind == kinds::Kind::Time)
+    }
+
     /// Goes to the file's next row of data, and makes nothing of it but its ids.
     pub(super) fn pass_row(&mut self) -> Result<Option<&Row>, Mistake> {
         while self.rows.read(&mut self.row).inspect_err(|_| self.is_broken = true)? {
@@ -176,6 +186,15 @@ impl<'a> Table<'a> {
                 let derived = self.derive_ids();
                 self.row.ids = kept.filter(|kept| kept.len() == self.row_ids.len()).unwrap_or(derived);
             }
+            // Its ids are drawn first, so that no other row's depend on a filter.
+            if self.is_hidden() && self.file.table.hidden != Some(Hidden::Send) {
+                self.is_broken = self.file.table.hidden.is_none();
+                if self.is_broken {
+                    return Err((self.row.line, A_HIDDEN_ROW.to_owned()));
+                }
+                self.tally.hidden_skipped += 1;
+                continue;
+            }
             return Ok(Some(&self.row));
         }
         Ok(None)
@@ -189,9 +208,20 @@ impl<'a> Table<'a> {
         if places.any(|place| is_undecoded(self.row.cell(*place))) { Vec::new() } else { ids }
     }
 
+    fn is_hidden(&self) -> bool {
+        self.file.text.sheet.as_ref().is_some_and(|sheet| sheet.hides(self.row.line))
+    }
+
+    /// The places of the cells that become names.
+    pub(super) fn places_of_names(&self) -> Vec<usize> {
+        self.plan.of_event.iter().flat_map(Member::places_of_names).collect()
+    }
+
     fn fit_row(&mut self) {
         if self.file.text.sheet.is_some() {
             self.row.set_len(self.shape.header.len());
+        } else if self.file.table.long_rows {
+            self.row.join_from(self.shape.header.len() - 1, self.shape.separator);
         }
     }
 
@@ -214,9 +244,9 @@ impl<'a> Table<'a> {
         };
         if self.stops.is_none() {
             let mut stops = Vec::new();
-            while let Some(row) = self.pass_row()? {
-                let time = order::time_of(row, place, &file.table).ok();
-                stops.push(Stop { time, span: row.span(), ids: row.ids.clone() });
+            while self.pass_row()?.is_some() {
+                let time = self.plan.time_of(&self.row, place, &file.table).ok();
+                stops.push(Stop { time, span: self.row.span(), ids: self.row.ids.clone() });
             }
             self.tally.is_order_open = !order::sort(&mut stops, by);
             self.stops = Some(stops.into_iter());
@@ -257,8 +287,7 @@ impl<'a> Table<'a> {
                 self.tally.repeats += 1;
                 continue;
             }
-            let sheet = self.file.text.sheet.as_ref();
-            self.tally.hidden += usize::from(sheet.is_some_and(|sheet| sheet.hides(self.row.line)));
+            self.tally.hidden += usize::from(self.is_hidden());
             return Ok(true);
         }
         if let Some((groups, sizes)) = &self.groups {
@@ -284,21 +313,31 @@ impl<'a> Table<'a> {
         for (member, value) in plan.of_event.iter().zip(values.iter_mut()) {
             member.fill(row, value).map_err(|why| (row.line, why))?;
         }
-        if let Some([amount, one, other]) = plan.swap
-            && take_minus(&mut values[amount])
-        {
-            values.swap(one, other);
+        for [amount, currency] in &plan.currencies {
+            let member = &plan.of_event[*amount];
+            let settled = member.currencies().map_or(Ok(()), |it| it.settle(&mut values[*currency]));
+            settled.map_err(|why| (row.line, format!("{}: {why}", member.name)))?;
         }
-        let What::Event(Value::Object(kinds)) = &mut self.event.what else {
+        // A leg without an amount is left out, as a row's fee may be.
+        let mut idle_legs = Vec::new();
+        for [amount, one, other] in &plan.swaps {
+            if take_minus(&mut values[*amount]) {
+                values.swap(*one, *other);
+            } else if values[*amount].is_null() {
+                idle_legs.extend(plan.of_event[*amount].target.item());
+            }
+        }
+        let What::Event(Value::Object(events)) = &mut self.event.what else {
             unreachable!("a row is an object")
         };
-        let Some(event) = kinds.values_mut().next() else { unreachable!("a row is one event") };
+        let Some(event) = events.values_mut().next() else { unreachable!("a row is one event") };
         if plan.is_nested {
-            *event = json!({});
+            *event = Value::Null;
             for (member, value) in plan.of_event.iter().zip(values) {
                 let clash = || (row.line, format!("{}: another column fills this member, too", member.name));
                 member.target.put(value.take(), event).ok_or_else(clash)?;
             }
+            kinds::remove_items(event, idle_legs);
         } else {
             for (slot, value) in event.as_object_mut().into_iter().flat_map(Map::values_mut).zip(values) {
                 std::mem::swap(slot, value);
@@ -319,7 +358,7 @@ impl<'a> Table<'a> {
             if self.row.typed(place).of_type == CellType::Uncomputed {
                 return Err(uncomputed(self.shape.header.cell(place)));
             }
-            order::time_of(&self.row, place, &self.file.table)?;
+            self.plan.time_of(&self.row, place, &self.file.table)?;
         }
         if let Some(at) = self.kept_ids.filter(|at| !self.row.cell(*at).is_empty())
             && self.row.cell(at) != ids::to_cell(&self.row.ids)
@@ -335,8 +374,9 @@ impl<'a> Table<'a> {
             row.number.clear();
             row.number.push_str(itoa::Buffer::new().format(number));
         }
+        let mut last_key = event.key.take();
         for member in &self.plan.of_row {
-            let used = if member.name == KEY { event.key.take() } else { None };
+            let used = if member.name == KEY { last_key.take() } else { None };
             let mut value = used.map_or(Value::Null, Value::String);
             member.fill(row, &mut value)?;
             let value = Some(value).filter(|value| !value.is_null());
@@ -346,15 +386,15 @@ impl<'a> Table<'a> {
                 _ => event.at_ms = value.map(given::at_ms).transpose()?,
             }
         }
-        if let (Some(key), Some(at)) = (&mut event.key, self.retry)
-            && !matches!(row.cell(at), "" | "0")
-        {
-            *key = retry_key(
-                key,
-                row.cell(at).parse().map_err(|_| format!("the column {RETRY} must keep its number"))?,
-            );
+        if let Some(at) = self.retry {
+            let (retry, first_key) = retries::retry_in(row.cell(at))
+                .ok_or_else(|| format!("the column {RETRY} must stay as it is"))?;
+            let key = event.key.take().or(first_key.map(str::to_owned));
+            event.key = key.map(|key| if retry == 0 { key } else { retry_key(&key, retry) });
         }
-        let Some(group) = event.group.as_ref().filter(|_| !self.plan.of_row.is_empty()) else {
+        let Some(group) =
+            event.group.as_ref().filter(|_| !self.plan.of_row.is_empty() || self.retry.is_some())
+        else {
             return Ok(());
         };
         match self.said.get(&group.number) {
@@ -370,6 +410,9 @@ impl<'a> Table<'a> {
         Ok(())
     }
 }
+
+const A_HIDDEN_ROW: &str = "the workbook hides this row, perhaps by a filter. --hidden skip passes over such rows, and \
+    --hidden send sends them";
 
 #[cfg(test)]
 mod tests {

@@ -1,10 +1,13 @@
 //! How a table is to be read, as the command line says it.
 
-use clap::Args;
+use std::fmt;
+
+use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
 
 use super::cells::Decimal;
 use super::exact::Factor;
+use super::money::{Sides, Sign};
 use super::times::{DateOrder, Zone};
 
 /// How a table is read: on the command line of whatever reads events.
@@ -24,9 +27,10 @@ pub struct TableFlags {
     #[arg(long, value_enum, requires = "each_row")]
     pub decimal: Option<Decimal>,
 
-    /// Multiply the numbers of a column, as in Weight=1000 for kilograms that are counted in grams, or Amount=1e18
+    /// Multiply the numbers of a column, as in Weight=1000 for kilograms that are counted in grams, or Amount=1e18.
+    /// Amount={Currency} counts in the smallest unit of the currency that this column names
     #[arg(long, value_name = "COLUMN=FACTOR", value_parser = scale, requires = "each_row")]
-    pub scale: Vec<(String, Factor)>,
+    pub scale: Vec<(String, Scale)>,
 
     /// Round the numbers of this column to whole ones, after --scale; a half goes away from zero
     #[arg(long, value_name = "COLUMN", requires = "each_row")]
@@ -53,9 +57,26 @@ pub struct TableFlags {
     #[arg(long, value_name = "MEMBER", requires = "each_row")]
     pub cut: Vec<String>,
 
-    /// A negative amount loses its minus, and two members change places, as in amount=debit,credit
+    /// A negative amount loses its minus, and two members change places, as in amount=debit,credit. Each leg of a list
+    /// may have its own
     #[arg(long, value_name = "AMOUNT=MEMBER,MEMBER", value_parser = swap, requires = "each_row")]
-    pub swap: Option<Swap>,
+    pub swap: Vec<Swap>,
+
+    /// The words for money that came and money that left, in a column beside the amount, as in K,D
+    #[arg(long, value_name = "CREDIT,DEBIT", value_parser = Sides::of, requires = "each_row")]
+    pub sides: Option<Sides>,
+
+    /// What an amount without a sign has, where others have a plus or CR
+    #[arg(long, value_enum, value_name = "SIGN", requires = "each_row")]
+    pub no_sign: Option<Sign>,
+
+    /// What becomes of the rows that a workbook hides [default: the file is refused]
+    #[arg(long, value_enum, requires = "each_row")]
+    pub hidden: Option<Hidden>,
+
+    /// The cells of a row that is longer than the header continue its last column
+    #[arg(long, requires = "each_row")]
+    pub long_rows: bool,
 
     /// The order of day, month and year, where a date such as 01/02/2026 leaves it open
     #[arg(long, value_enum, requires = "each_row")]
@@ -117,9 +138,46 @@ impl TableFlags {
                 .map(|by| format!("order-by {} {}", by.column, by.is_newest_first.map_or(2, u8::from))),
         );
         all.extend(self.distinct.then(|| "distinct".to_owned()));
+        all.extend(self.sides.iter().map(|sides| format!("sides {},{}", sides.credit, sides.debit)));
+        all.extend(self.no_sign.map(|sign| format!("no-sign {}", sign as u8)));
+        all.extend((self.hidden == Some(Hidden::Skip)).then(|| "hidden skip".to_owned()));
         all.sort_unstable();
         all.join("\n")
     }
+}
+
+/// What `--scale` multiplies a column by.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Scale {
+    /// The same in each row.
+    By(Factor),
+    /// The smallest units in one of the currency that this column names.
+    OfCurrency(String),
+}
+
+impl fmt::Display for Scale {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Scale::By(factor) => factor.fmt(f),
+            Scale::OfCurrency(column) => write!(f, "{{{column}}}"),
+        }
+    }
+}
+
+impl Scale {
+    /// A currency's factor is applied later, row by row.
+    pub(super) fn fixed(&self) -> Factor {
+        if let Scale::By(factor) = self { *factor } else { Factor::ONE }
+    }
+}
+
+/// What `--hidden` says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Hidden {
+    /// They are events like all others
+    Send,
+    /// They are passed over
+    Skip,
 }
 
 /// What a row is.
@@ -186,6 +244,21 @@ impl Part {
         }
     }
 
+    /// A misspelt function would be a part of each id, and old rows would be booked again.
+    fn unknown_function(&self) -> Option<&str> {
+        let is_ours = |word: &&str| ["uuid", "rowid"].iter().any(|ours| ours.eq_ignore_ascii_case(word));
+        match self {
+            Part::Text(text) => text.match_indices('(').find_map(|(at, _)| {
+                let attached = Some(last_word(&text[..at])).filter(|word| !word.is_empty());
+                attached.or(Some(last_word(text[..at].trim_end())).filter(is_ours))
+            }),
+            Part::Column(_) => None,
+            Part::Uuid(inner) | Part::RowId(inner) => {
+                inner.iter().filter_map(Part::unknown_function).find(is_ours)
+            }
+        }
+    }
+
     pub(super) fn text(&self) -> Option<&str> {
         if let Part::Text(text) = self { Some(text) } else { None }
     }
@@ -196,6 +269,11 @@ impl Setting {
     pub(super) fn of(column: &str) -> Setting {
         let member = column.to_lowercase().replace([' ', '-'], "_");
         Setting { given: String::new(), member, parts: vec![Part::Column(column.to_owned())] }
+    }
+
+    /// A member that has no value of its own.
+    pub(super) fn empty(member: String) -> Setting {
+        Setting { given: String::new(), member, parts: Vec::new() }
     }
 
     /// The column that `--all-by` names, so that the header is looked for with it.
@@ -214,6 +292,10 @@ impl Setting {
     }
 }
 
+fn last_word(text: &str) -> &str {
+    text.rsplit(|c: char| !c.is_alphanumeric()).next().unwrap_or(text)
+}
+
 fn row_event(text: &str) -> Result<RowEvent, String> {
     let parts = text.split_once('/').filter(|(domain, event)| !domain.is_empty() && !event.is_empty());
     let (domain, event) = parts.ok_or("expected DOMAIN/EVENT, such as inventory/adjust")?;
@@ -224,6 +306,12 @@ fn setting(text: &str) -> Result<Setting, String> {
     let accepted = "expected MEMBER=TEXT, such as delta={Quantity} or item=sku:1:{SKU}";
     let (member, mut rest) = text.split_once('=').filter(|(member, _)| !member.is_empty()).ok_or(accepted)?;
     let parts = parts(&mut rest, false).ok_or(accepted)?;
+    if let Some(word) = parts.iter().find_map(Part::unknown_function) {
+        return Err(format!(
+            "`{word}(` is no function here. There are uuid(…) and rowid(…), in lower case and not within each other. \
+             For a bracket in a text, put a space before it"
+        ));
+    }
     Ok(Setting { given: text.to_owned(), member: member.trim().to_owned(), parts })
 }
 
@@ -249,12 +337,17 @@ fn parts(rest: &mut &str, is_in_id: bool) -> Option<Vec<Part>> {
     }
 }
 
-fn scale(text: &str) -> Result<(String, Factor), String> {
-    let read = text
-        .rsplit_once('=')
-        .and_then(|(column, factor)| Some((column.trim().to_owned(), factor.parse().ok()?)));
+fn scale(text: &str) -> Result<(String, Scale), String> {
+    let read = text.rsplit_once('=').and_then(|(column, factor)| {
+        let scale = match factor.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+            Some(currency) => Scale::OfCurrency(currency.trim().to_owned()),
+            None => Scale::By(factor.parse().ok()?),
+        };
+        Some((column.trim().to_owned(), scale))
+    });
     read.ok_or_else(|| {
-        "must be COLUMN=FACTOR with a whole factor from 1 to 1e38, such as Weight=1000".to_owned()
+        "must be COLUMN=FACTOR with a whole factor from 1 to 1e38, such as Weight=1000, or COLUMN={CURRENCY COLUMN}"
+            .to_owned()
     })
 }
 

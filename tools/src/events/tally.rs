@@ -8,6 +8,7 @@ use super::EventFile;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Tally {
     pub(super) hidden: usize,
+    pub(super) hidden_skipped: usize,
     pub(super) skipped: usize,
     pub(super) repeats: usize,
     /// Of a table whose columns go by their letters, so that no title shows where the header ends.
@@ -27,6 +28,7 @@ impl EventFile {
         let tally = *self.tally.lock().unwrap_or_else(PoisonError::into_inner);
         let counts = [
             ("hidden rows included", tally.hidden),
+            ("hidden rows passed over", tally.hidden_skipped),
             ("rows passed over as a header", tally.above_data),
             ("rows passed over by --skip", tally.skipped),
             ("rows passed over by --distinct", tally.repeats),

@@ -8,6 +8,7 @@ use std::ops::Range;
 use assize_wire::Hash;
 use encoding_rs::{CoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use flate2::read::MultiGzDecoder;
+use unicode_normalization::is_nfkc;
 
 use super::spool::Spool;
 use super::workbook::{self, is_workbook};
@@ -21,6 +22,8 @@ pub(super) struct Text {
     pub(super) hash: Hash,
     /// The first line with bytes that cannot be decoded. The text has U+FFFD for them.
     pub(super) undecoded_from: Option<u64>,
+    /// It may have a character that can be written in two ways.
+    pub(super) may_have_lookalikes: bool,
     /// A lone carriage return ends a line, as on old systems.
     lines_end_with_return: bool,
     /// Of a workbook's sheet, whose cells cannot have slipped.
@@ -70,6 +73,7 @@ impl Text {
         let mut feeds = 0;
         let mut has_return = false;
         let mut undecoded_from = None;
+        let mut may_have_lookalikes = false;
         loop {
             let is_last = chunks.current.is_empty();
             text.clear();
@@ -85,6 +89,7 @@ impl Text {
             if has_replaced && undecoded_from.is_none() {
                 undecoded_from = line_of(REPLACEMENT_CHARACTER);
             }
+            may_have_lookalikes = may_have_lookalikes || !text.is_ascii() && !is_nfkc(&text);
             feeds += feeds_in(&text);
             has_return |= feeds == 0 && text.contains('\r');
             spool.append(text.as_bytes()).map_err(|why| (0, why))?;
@@ -94,6 +99,7 @@ impl Text {
                     spool,
                     hash: chunks.hash(),
                     undecoded_from,
+                    may_have_lookalikes,
                     lines_end_with_return,
                     sheet: None,
                 });
@@ -107,6 +113,7 @@ impl Text {
             spool,
             hash: Hash::ZERO,
             undecoded_from: None,
+            may_have_lookalikes: true,
             lines_end_with_return: false,
             sheet: Some(sheet),
         }

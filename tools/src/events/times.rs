@@ -36,6 +36,16 @@ impl Zone {
 
     fn instant(&self, written: &Written, text: &str) -> Result<Timestamp, String> {
         let candidates = self.rules.to_ambiguous_timestamp(written.local);
+        if let Some(short) = &written.abbreviation {
+            let mut both = [candidates.earlier(), candidates.later()].into_iter().flatten();
+            let found = both.find(|instant| {
+                self.rules.to_offset_info(*instant).abbreviation() == short
+                    && self.rules.to_datetime(*instant) == written.local
+            });
+            return found.ok_or_else(|| {
+                format!("{} has {short}, which {} has not at that time", shown(text), self.name)
+            });
+        }
         let (what, before, after) = match candidates.offset() {
             AmbiguousOffset::Gap { before, after } if written.has_time => ("does not exist", before, after),
             AmbiguousOffset::Fold { before, after } if written.has_time => ("occurs twice", before, after),
@@ -62,11 +72,15 @@ impl Moment {
     /// Nothing is guessed: a date that may be two days is refused, unless `--dates` decides.
     pub(super) fn of(text: &str, flags: &TableFlags) -> Result<Moment, String> {
         let written = Written::of(text, flags.dates)?;
-        match (written.offset, &flags.time_zone) {
+        match (written.offset, written.zone.as_ref().or(flags.time_zone.as_ref())) {
             (Some(offset), _) => {
                 offset.to_timestamp(written.local).map(Moment::Known).map_err(|_| no_time(text))
             }
             (None, Some(zone)) => zone.instant(&written, text).map(Moment::Known),
+            (None, None) if let Some(short) = written.abbreviation => Err(format!(
+                "{} has {short}, which several zones use: name one, as in --time-zone America/Los_Angeles",
+                shown(text)
+            )),
             (None, None) => Ok(Moment::Local(written.local)),
         }
     }
@@ -97,10 +111,14 @@ pub(super) fn as_local(cell: Cell<'_>) -> String {
     .to_owned()
 }
 
+#[derive(Default)]
 struct Written {
     local: DateTime,
     has_time: bool,
+    /// At most one of these three follows the time: `+01:00`, `Europe/Berlin` or `CET`.
     offset: Option<Offset>,
+    zone: Option<Zone>,
+    abbreviation: Option<String>,
 }
 
 impl Written {
@@ -108,7 +126,7 @@ impl Written {
         let spread = spread(text);
         let whole = spread.as_deref().unwrap_or(text);
         let Some(colon) = whole.find(':') else {
-            return Ok(Written { local: date(whole, text, order)?.into(), has_time: false, offset: None });
+            return Ok(Written { local: date(whole, text, order)?.into(), ..Written::default() });
         };
         let day = whole[..colon].trim_end_matches(|c: char| c.is_ascii_digit());
         // In `2026-12-31+01:00` the colon is that of an offset.
@@ -116,17 +134,21 @@ impl Written {
             let offset = offset(&whole[alone.len()..]).ok_or_else(|| no_time(text))?;
             return Ok(Written {
                 local: date(alone, text, order)?.into(),
-                has_time: false,
                 offset: Some(offset),
+                ..Written::default()
             });
         }
         let (time, zone) = time_of_day(&whole[day.len()..]).ok_or_else(|| no_time(text))?;
-        let offset = match zone {
-            "" => None,
-            zone => Some(offset(zone).ok_or_else(|| no_time(text))?),
-        };
-        let day = date(day.trim_end_matches('T'), text, order)?;
-        Ok(Written { local: day.to_datetime(time), has_time: true, offset })
+        let local = date(day.trim_end_matches('T'), text, order)?.to_datetime(time);
+        let mut written = Written { local, has_time: true, offset: offset(zone), ..Written::default() };
+        match zone {
+            _ if zone.is_empty() || written.offset.is_some() => {}
+            _ if zone.bytes().all(|letter| letter.is_ascii_uppercase()) => {
+                written.abbreviation = Some(zone.to_owned())
+            }
+            _ => written.zone = Some(Zone::named(zone).map_err(|_| no_time(text))?),
+        }
+        Ok(written)
     }
 }
 
@@ -150,6 +172,7 @@ fn time_of_day(text: &str) -> Option<(Time, &str)> {
     };
     let mut rest = text[end..].trim();
     if let Some((half, zone)) = rest.split_at_checked(2)
+        && !zone.starts_with(char::is_alphabetic)
         && let Some(half) = ["am", "pm"].iter().position(|known| known.eq_ignore_ascii_case(half))
     {
         hour = (1..=12).contains(&hour).then_some(hour % 12 + 12 * half as i8)?;

@@ -160,8 +160,10 @@ fn text_of(
         while let Some(earlier) = uncomputed.next_if(|earlier| *earlier < at) {
             table.push_uncomputed(earlier)?;
         }
-        uncomputed.next_if_eq(&at);
-        table.push(at, cell)?;
+        match uncomputed.next_if_eq(&at) {
+            Some(_) if *cell == "" => table.push_uncomputed(at)?,
+            _ => table.push(at, cell)?,
+        }
     }
     uncomputed.try_for_each(|at| table.push_uncomputed(at))?;
     table.finish()

@@ -1,4 +1,4 @@
-//! What the records of an xls say of its code page and its hidden rows.
+//! What the records of an xls say of its code page, its hidden rows and its formulas.
 
 use std::io::{Cursor, Read};
 
@@ -37,16 +37,28 @@ impl Records {
         }
     }
 
-    /// The hidden rows of the sheet with this number.
+    /// The hidden rows of the sheet with this number, and its formulas without a result.
     pub(super) fn layout(&self, sheet: usize) -> Option<Layout> {
         let (_, entry) = self.from(0).filter(|(kind, _)| *kind == SHEET).nth(sheet)?;
         let mut layout = Layout::default();
+        let mut is_computed = false;
         for (kind, data) in self.from(u32::from_le_bytes(*entry.first_chunk()?) as usize) {
             if kind == ROW && word(data, 12)? & IS_HIDDEN != 0 {
                 let row = u32::from(word(data, 0)?);
                 layout.hide(row..row + 1);
             }
+            let is_blank =
+                kind == FORMULA && data.get(6) == Some(&BLANK) && word(data, 12) == Some(NO_NUMBER);
+            if is_blank {
+                layout.uncomputed.push((word(data, 0)?.into(), word(data, 2)?.into()));
+            }
+            // A script stores an empty text as the result of each formula, and writes no index.
+            is_computed |= kind == INDEX || kind == FORMULA && !is_blank;
         }
+        if is_computed {
+            layout.uncomputed.clear();
+        }
+        layout.uncomputed.sort_unstable();
         Some(layout)
     }
 
@@ -72,6 +84,10 @@ const END: u16 = 0x000a;
 const CODE_PAGE: u16 = 0x0042;
 const SHEET: u16 = 0x0085;
 const ROW: u16 = 0x0208;
+const FORMULA: u16 = 0x0006;
+const INDEX: u16 = 0x020b;
+const BLANK: u8 = 3;
+const NO_NUMBER: u16 = 0xffff;
 const EXCEL_97: u16 = 0x0600;
 const ASCII: u16 = 367;
 const UTF_16: u16 = 1200;

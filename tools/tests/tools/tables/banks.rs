@@ -1,9 +1,10 @@
 //! A bank's export loads as it is.
 
 use assize_tools::events::{BadLines, Rejects};
+use clap::Parser;
 use serde_json::{Value, json};
 
-use super::{column, is_refused, open, read, rows, rows_of};
+use super::{Flags, column, is_refused, open, read, rows, rows_of};
 
 #[test]
 fn u18_an_amount_is_exact_however_a_bank_writes_it() {
@@ -32,8 +33,8 @@ fn u18_an_amount_is_exact_however_a_bank_writes_it() {
     }
     is_refused(&read("delta", "-5 CR", ""), &["either way"]);
     is_refused(&read("delta", "$1,000", ""), &["--decimal"]);
-    is_refused(&rows("Sum\n$5\n€5\n", "--set=delta={Sum}")[1], &["another currency"]);
-    is_refused(&rows("Sum\n$5 USD\n$7 CAD\n", "--set=delta={Sum}")[1], &["another currency"]);
+    is_refused(&rows("Sum\n$5\n€5\n", "--set=delta={Sum};--scale=Sum=1")[1], &["another currency"]);
+    is_refused(&rows("Sum\n$5 USD\n$7 CAD\n", "--set=delta={Sum};--scale=Sum=1")[1], &["another currency"]);
     is_refused(&read("delta", "EUR 5 USD", "--scale=Cell=100"), &["no number"]);
     let most = "340282366920938463463.374607431768211455";
     for factor in ["1000000000000000000", "1e18", "10^18"] {
@@ -86,9 +87,15 @@ fn u17_a_date_is_read_as_banks_write_it_and_never_guessed() {
     }
     assert_eq!(read("at", "01/02/26", "--dates=ymd"), Ok(json!("2001-02-26T00:00:00")));
     is_refused(&read("at", "12/31/2026", "--dates=dmy"), &["--dates"]);
-    for cell in
-        ["30 Feb 2026", "Pending", "46082", "31/12", "2026-12-31 25:00", "2026-12-31 08:00 IST", "3 jui 2026"]
-    {
+    for cell in [
+        "30 Feb 2026",
+        "Pending",
+        "46082",
+        "31/12",
+        "2026-12-31 25:00",
+        "2026-12-31 08:00 noon",
+        "3 jui 2026",
+    ] {
         is_refused(&read("at", cell, ""), &["is not a time"]);
     }
     let joined =
@@ -204,6 +211,47 @@ fn u20_rows_go_by_their_dates_and_those_of_one_day_in_their_true_order() {
         &rows("Date,Text\n2026-12-31,a\n01/02/2026,b\n", "--set=note={Text};--order-by=Date")[0],
         &["--dates"],
     );
+}
+
+#[test]
+fn u20_rows_go_by_the_whole_time_that_they_send() {
+    let table =
+        "Date,Time,Text\n2026-03-02,09:00,a\n2026-03-02,17:00,c\n2026-03-02,11:00,b\n2026-03-03,08:00,d\n";
+    let options = "--set=note={Text};--set=at={Date} {Time};--time-zone=UTC;--order-by=Date";
+    assert_eq!(column(table, options, "note"), json!(["a", "b", "c", "d"]));
+}
+
+#[test]
+fn u17_a_time_may_name_its_zone() {
+    let west = "--time-zone=America/Los_Angeles";
+    for (cell, options, utc) in [
+        ("2026-03-02 07:45:51 America/Los_Angeles", "", "2026-03-02T15:45:51Z"),
+        ("2026-03-02 7:45 AM America/Los_Angeles", "--time-zone=UTC", "2026-03-02T15:45:00Z"),
+        ("2026-06-09 07:19:50 PDT", west, "2026-06-09T14:19:50Z"),
+        ("2026-11-01 01:30 PDT", west, "2026-11-01T08:30:00Z"),
+        ("2026-11-01 01:30 PST", west, "2026-11-01T09:30:00Z"),
+    ] {
+        assert_eq!(read("at", cell, options), Ok(json!(utc)), "{cell}");
+    }
+    is_refused(&read("at", "2026-03-02 07:45 PST", ""), &["--time-zone"]);
+    is_refused(&read("at", "2026-06-09 07:19 PST", west), &["has not at that time"]);
+    is_refused(&read("at", "2026-03-08 02:30 PST", west), &["has not at that time"]);
+}
+
+#[test]
+fn a_last_column_may_go_on_in_further_cells() {
+    let table = "Sum;Text\n5;Rent;May;2026\n7;Tea\n";
+    is_refused(&rows(table, "--set=delta={Sum}")[0], &["--long-rows"]);
+    assert_eq!(column(table, "--set=name={Text};--long-rows", "name"), json!(["Rent;May;2026", "Tea"]));
+}
+
+#[test]
+fn u19_a_misspelt_function_is_refused() {
+    let parses = |setting: &str| Flags::try_parse_from(["test", "--each-row=a/b", "--set", setting]).is_ok();
+    for wrong in ["UUID(giro/{No})", "ROWID(giro)", "7:guid_of({No})", "uuid ({No})", "uuid(rowid(giro))"] {
+        assert!(!parses(&format!("transfer={wrong}")), "{wrong}");
+    }
+    assert!(parses("note=Rent (May) {No}") && parses("transfer=7:uuid({No})") && parses("note={A}({B})"));
 }
 
 #[test]

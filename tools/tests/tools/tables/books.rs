@@ -82,7 +82,14 @@ pub(super) fn excel_95(texts: &[&[u8]], code_page: Option<u16>) -> Vec<u8> {
     stream.extend(record(0x0809, &words(&[0x0500, 0x0010, 0, 0])));
     stream.extend(record(0x0208, &words(&[texts.len() as u16 - 1, 0, 1, 255, 0, 0, 0x0120, 0])));
     for (row, text) in (0..).zip(texts) {
-        stream.extend(record(0x0204, &[&words(&[row, 0, 0, text.len() as u16]), *text].concat()));
+        stream.extend(match *text {
+            // A formula of one number, with an empty text as its result.
+            b"=" => record(
+                0x0006,
+                &[&words(&[row, 0, 0, 3, 0, 0, 0xffff, 0, 0, 0, 3])[..], &[0x1e, 1, 0]].concat(),
+            ),
+            _ => record(0x0204, &[&words(&[row, 0, 0, text.len() as u16]), *text].concat()),
+        });
     }
     stream.extend(&end);
     let mut file = cfb::CompoundFile::create_with_version(cfb::Version::V3, Cursor::new(Vec::new())).unwrap();

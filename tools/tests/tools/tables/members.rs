@@ -89,7 +89,7 @@ fn a_refusal_of_the_domain_names_the_option_that_cures_it() {
         ("debit", &"a".repeat(43), "--set 'debit=uuid({Cell})'"),
         ("amount", "-5", "--swap amount=credit,debit"),
         ("amount", "0.000000000000000001", "--scale Cell=1000000000000000000"),
-        ("amount", "$5.50", "--scale Cell=100"),
+        ("amount", "5.5", "--scale Cell=100"),
         ("amount", "", "--empty Cell=0"),
         ("note", "thirteen byte", "--cut note"),
         ("at", "31/12/2026", "--time-zone UTC"),

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `members.rs` | that the domain's schema decides what a cell is |
 //! | `banks.rs` | amounts, dates, ids and the order of a bank's export |
+//! | `money.rs` | that an amount keeps the unit, the currency and the sign that its row shows |
 //! | `workbooks.rs` | types, code pages, headers, merged cells and hidden rows |
 //! | `encodings.rs` | that no event is made of a cell that cannot be decoded |
 //! | `books.rs` | nothing: it writes those workbooks |
@@ -12,6 +13,7 @@ mod banks;
 mod books;
 mod encodings;
 mod members;
+mod money;
 mod workbooks;
 
 use assize_domain::notation::schema::{any_of, boolean, list, nullable, number, object, text, time, words};

@@ -68,11 +68,14 @@ pub(super) fn rejects(table: &[u8], options: &str, line: u64) -> Vec<u8> {
 fn an_old_workbook_is_read_in_its_code_page_or_refused() {
     let texts: [&[u8]; 3] = [b"name", b"MUG", b"\xd7\xe0\xf8\xea\xe0-1"];
     let right = json!(["MUG", "Чашка-1"]);
-    assert_eq!(column(excel_95(&texts, Some(1251)), "", "name"), right);
+    assert_eq!(column(excel_95(&texts, Some(1251)), "--hidden=send", "name"), right);
     for declared in [None, Some(1252)] {
-        assert_eq!(column(excel_95(&texts, declared), "--encoding=windows-1251", "name"), right);
+        assert_eq!(
+            column(excel_95(&texts, declared), "--hidden=send;--encoding=windows-1251", "name"),
+            right
+        );
     }
-    let read = rows(excel_95(&texts, None), "");
+    let read = rows(excel_95(&texts, None), "--hidden=send");
     assert!(read[0].is_ok());
     is_refused(&read[1], &["old code page", "--encoding"]);
 }
@@ -125,16 +128,29 @@ fn a_merged_name_fills_its_rows_and_a_merged_amount_is_not_counted_twice() {
 }
 
 #[test]
-fn hidden_rows_are_sent_and_counted() {
+fn u16_hidden_rows_are_sent_or_passed_over_as_an_option_says() {
     let filtered = book(&["~Stock", "SKU|Qty", "~MUG|3", "~POT|4", "PAN|5", "~", "~WOK|6"], &[]);
     let old = excel_95(&[b"SKU", b"MUG", b"POT"], None);
     for (table, sent, remark) in
         [(filtered, 4, "hidden rows included: 3"), (old, 2, "hidden rows included: 1")]
     {
-        let file = open(table, "--set=name={SKU}").unwrap();
+        is_refused(
+            rows(&table, "--set=name={SKU}").iter().find(|row| row.is_err()).unwrap(),
+            &["--hidden skip"],
+        );
+        assert_eq!(rows(&table, "--set=name={SKU};--hidden=skip").iter().flatten().count(), 1);
+        let file = open(table, "--set=name={SKU};--hidden=send").unwrap();
         assert_eq!(rows_of(&file).iter().flatten().count(), sent);
         assert_eq!(file.remarks(), [remark]);
     }
+}
+
+#[test]
+fn u16_a_formula_that_a_script_has_written_into_an_xls_is_no_empty_cell() {
+    let read =
+        rows(excel_95(&[b"SKU", b"=", b"MUG"], None), "--set=name={SKU};--hidden=send;--empty=SKU=none");
+    is_refused(&read[0], &["without a stored result"]);
+    assert_eq!(read[1], Ok(json!({"name": "MUG"})));
 }
 
 #[test]
@@ -154,7 +170,7 @@ fn an_ods_has_merged_cells_hidden_rows_and_formulas_too() {
         row("", &[r#"<table:table-cell table:formula="of:=[.Z1]"><text:p/></table:table-cell>"#]),
         row("", &[formula, formula]),
     ];
-    let file = open(ods(&lines.concat()), COUNT).unwrap();
+    let file = open(ods(&lines.concat()), &format!("{COUNT};--hidden=send")).unwrap();
     let read = rows_of(&file);
     assert_eq!(read[1], Ok(json!({"name": "sku:MUG", "delta": "4"})));
     is_refused(&read[2], &["without a stored result"]);

@@ -5,7 +5,7 @@
 //! | `survey.rs` | the first pass: what the file holds |
 //! | `triage.rs` | its bad lines |
 //! | `check.rs` | what a replica says of it |
-//! | `unfinished.rs` | the run that the same command left unfinished |
+//! | `notes.rs` | what earlier commands have sent of it |
 //! | `pipeline.rs` | many events go by the wire protocol, where that is possible |
 //! | `pieces.rs` | all others go by HTTP |
 //! | `report.rs` | answers, progress, and the last line |
@@ -15,12 +15,12 @@
 mod again;
 mod check;
 mod interrupted;
+mod notes;
 pub(super) mod pieces;
 mod pipeline;
 mod report;
 mod survey;
 mod triage;
-mod unfinished;
 
 use std::io;
 use std::path::PathBuf;
@@ -35,10 +35,10 @@ use assize_wire::routing::Routing;
 use serde_json::{Value, json};
 
 use self::interrupted::tell_when_interrupted;
+use self::notes::{Note, Notes};
 use self::pieces::{Piece, Pieces};
 use self::report::Report;
 use self::survey::Survey;
-use self::unfinished::Unfinished;
 use super::Cluster;
 use crate::cli::{SubmitCommand, Where};
 use crate::exit::{Ended, Exit};
@@ -70,16 +70,16 @@ pub(crate) fn submit(
     let checked = check::check(&file, &survey, &cluster)?;
     let is_long = survey.rows > BY_HTTP_MAX && !survey.is_alone;
     // One event on the command line is no import. A file of one row or one invoice is.
-    let has_run = survey.without_key > 0 && !(survey.is_alone && is_json(&command.events));
-    let mut unfinished = has_run.then(|| Unfinished::of(&file, &cluster, checked.routing)).flatten();
-    if command.retry_rejected
-        && has_run
-        && command.run.is_none()
-        && unfinished.as_ref().and_then(Unfinished::run).is_none()
-    {
-        return Err(Ended::Usage(NOTHING_TO_RETRY.to_owned()));
-    }
-    let run = run_of(command, checked.routing.filter(|_| is_long), &cluster, unfinished.as_mut())?;
+    let is_import = !(survey.is_alone && is_json(&command.events));
+    let has_run = survey.without_key > 0 && is_import;
+    // A restore keeps the keys and the routing seed, and changes the cluster's id.
+    let name =
+        checked.routing.map(|routing| routing.seed.to_string()).or_else(|| cluster.known.borrow().clone());
+    let mut notes =
+        name.filter(|_| is_import && command.key.is_none()).and_then(|name| Notes::of(&file, &name));
+    let earlier = earlier_run(command, &file, has_run, notes.as_ref(), &cluster)?;
+    let run = earlier.map_or_else(|| new_run(checked.routing.filter(|_| is_long)), Ok)?;
+    notes.iter_mut().for_each(|notes| notes.begin(&run));
     let goes_on = match survey.without_key > 0 && command.run.is_none() {
         false => "the same command goes on, and does nothing twice".to_owned(),
         true => format!(
@@ -98,29 +98,33 @@ pub(crate) fn submit(
     report.remarks = file.remarks();
     report.new_run = run.is_drawn().then(|| run.name().to_owned());
     tell_when_interrupted(goes_on.clone(), report.progress())?;
+    report.stops_at_rejection = !command.keep_going && survey.count > 1 && file.is_dated();
     let import = Import { file: &file, survey: &survey, run: &run, domains };
-    let by_wire =
-        match checked.wire.as_ref().filter(|_| is_long && !command.accepted && !command.retry_rejected) {
-            Some(wire) => pipeline::send(import, encoder, wire, &cluster, &mut report),
-            None => Ok(()),
-        };
-    let sent = by_wire.and_then(|()| send_rest(import, command, &cluster, &mut report));
-    match sent {
+    let may_use_wire = is_long && !command.accepted && !command.retry_rejected && !report.stops_at_rejection;
+    let by_wire = match checked.wire.as_ref().filter(|_| may_use_wire) {
+        Some(wire) => pipeline::send(import, encoder, wire, &cluster, &mut report),
+        None => Ok(()),
+    };
+    match by_wire.and_then(|()| send_rest(import, command, &cluster, &mut report)) {
         Ok(()) => {
             write_rejects(rejects, command, &file, &report.rejects.take().unwrap_or_default())?;
-            // U10: a scheduler repeats a command that has failed, so its keys stay.
-            if report.is_as_expected() || !report.has_applied() {
-                unfinished.into_iter().for_each(|unfinished| unfinished.finish(&run));
-            } else if unfinished.is_some() && command.run.is_none() {
-                aside::say(format_args!("assizectl: {AFTER_A_FAILURE}"));
+            match notes {
+                Some(notes) if report.is_as_expected() => notes.finish(),
+                // The keys in a file of rejects belong to this run.
+                Some(notes) if !report.has_applied() && command.rejects.is_none() => notes.forget(),
+                Some(_) if has_run && command.run.is_none() => {
+                    aside::say(format_args!("assizectl: {AFTER_A_FAILURE}"))
+                }
+                _ => {}
             }
             report.sum_up();
             Ok(if report.is_as_expected() { Exit::Success } else { Exit::No })
         }
-        Err(why) if survey.is_alone && (survey.without_key == 0 || had_no_effect(&why)) => {
-            unfinished.into_iter().for_each(|unfinished| unfinished.finish(&run));
+        Err(why) if survey.is_alone && had_no_effect(&why) => {
+            notes.into_iter().for_each(Notes::forget);
             Err(why)
         }
+        Err(why) if survey.is_alone && survey.without_key == 0 => Err(why),
         Err(why) => {
             report.sum_up();
             Err(Ended::Partly { done: format!("{}; {goes_on}", report.progress()), why: Box::new(why) })
@@ -168,7 +172,7 @@ fn send_rest(
     let (mut pieces, mut mentions) =
         (Pieces::new("/v1/events", file, survey.is_alone), Mentions::new(domains));
     pieces.retries_rejected = command.retry_rejected;
-    let mut tell = |piece: &Piece, answers: Vec<Value>| report.tell_piece(piece, answers, command.accepted);
+    let is_one_by_one = report.stops_at_rejection;
     let mut reader = file.reader().map_err(|error| malformed(&error))?;
     let mut keys = run.keys();
     while let Some(event) = reader.read().map_err(|error| malformed(&error))? {
@@ -178,54 +182,79 @@ fn send_rest(
             continue;
         }
         let (key, entities) = (command.key.clone().unwrap_or(key), mentions.joined(event));
+        let mut tell =
+            |piece: &Piece, answers: Vec<Value>| report.tell_piece(piece, answers, command.accepted);
         pieces.add(event, key, entities, cluster, &mut tell)?;
+        if is_one_by_one {
+            pieces.finish(cluster, &mut tell)?;
+        }
+        if report.has_stopped() {
+            break;
+        }
     }
     if command.accepted {
         // Only the last piece: a replica keeps no order between two requests that it has merely accepted.
         pieces.path = "/v1/events?wait=accepted";
     }
-    pieces.finish(cluster, &mut tell)
+    pieces.finish(cluster, &mut |piece, answers| report.tell_piece(piece, answers, command.accepted))
 }
 
-/// The run that was named, or the one that this command left unfinished, or a new one.
-fn run_of(
+/// The run that was named, or the one in which this command has begun. It refuses what would take effect twice (U10).
+fn earlier_run(
     command: &SubmitCommand,
-    routing: Option<Routing>,
+    file: &EventFile,
+    has_run: bool,
+    notes: Option<&Notes>,
     cluster: &Cluster,
-    unfinished: Option<&mut Unfinished>,
-) -> Result<Run, Ended> {
+) -> Result<Option<Run>, Ended> {
+    let own = notes.and_then(Notes::own).filter(|_| !command.again);
+    let age_of = |note: &Note| note.began.elapsed().unwrap_or_default();
     if let Some(run) = &command.run {
-        return not_outlived(run, cluster, "");
+        let noted = own.filter(|note| note.run == run.name()).map(age_of);
+        return check_age(run.name(), run.age(SystemTime::now()).or(noted), cluster)
+            .map(|()| Some(run.clone()));
     }
-    if let Some(run) = unfinished.as_ref().and_then(|left| left.run()).filter(|_| !command.again) {
-        let run = not_outlived(&run, cluster, ". To send all of it as new events, give --again")?;
+    let Some(note) = own else {
+        if command.retry_rejected && has_run {
+            return Err(Ended::Usage(NOTHING_TO_RETRY.to_owned()));
+        }
+        let notes = notes.filter(|_| has_run && !command.again && !file.has_safe_repeats());
+        return notes.map_or(Ok(()), |notes| notes.check_is_new(file)).map(|()| None);
+    };
+    if note.is_done && has_run && !command.retry_rejected {
+        return Err(Ended::Usage(format!(
+            "{} has applied this file already, {} s ago. To apply it once more, give --again. Nothing was sent",
+            note.run,
+            age_of(note).as_secs()
+        )));
+    }
+    check_age(if has_run { &note.run } else { "the last import of this file" }, Some(age_of(note)), cluster)?;
+    if has_run && !note.is_done {
         aside::say(format_args!(
             "assizectl: this command left {} unfinished, and goes on with it. No event takes effect twice",
-            run.name()
+            note.run
         ));
-        return Ok(run);
     }
-    let now = SystemTime::now();
-    let run = routing.map_or_else(|| Run::begun(now), |routing| Run::begun_for(now, routing));
-    let run =
-        run.map_err(|error| Ended::Io("drawing the name of a run".to_owned(), io::Error::other(error)))?;
-    unfinished.into_iter().for_each(|unfinished| unfinished.begin(&run));
-    Ok(run)
+    Ok(Run::named(&note.run).ok())
 }
 
-/// A run that is sent again must not be older than its keys live: they would be new ones.
-fn not_outlived(run: &Run, cluster: &Cluster, advice: &str) -> Result<Run, Ended> {
-    let Some(age) = run.age(SystemTime::now()) else { return Ok(run.clone()) };
-    let live = cluster.read::<Caller>(cluster.about())?.keys_live_ms.map(Duration::from_millis);
-    match live {
+fn new_run(routing: Option<Routing>) -> Result<Run, Ended> {
+    let now = SystemTime::now();
+    let run = routing.map_or_else(|| Run::begun(now), |routing| Run::begun_for(now, routing));
+    run.map_err(|error| Ended::Io("drawing the name of a run".to_owned(), io::Error::other(error)))
+}
+
+/// What is sent again must not be older than its keys live: they would be new ones.
+fn check_age(run: &str, age: Option<Duration>, cluster: &Cluster) -> Result<(), Ended> {
+    let Some(age) = age else { return Ok(()) };
+    match cluster.read::<Caller>(cluster.about())?.keys_live_ms.map(Duration::from_millis) {
         Some(live) if age >= live => Err(Ended::Usage(format!(
-            "{} began {} s ago, and keys live for {} s: its events may be forgotten, and would take effect again. See \
-             with `assizectl get` what is missing, and send that alone{advice}",
-            run.name(),
+            "{run} began {} s ago, and keys live for {} s: its events may be forgotten, and would take effect again. See \
+             with `assizectl get` what is missing, and send that alone. To send all of it as new events, give --again",
             age.as_secs(),
             live.as_secs()
         ))),
-        _ => Ok(run.clone()),
+        _ => Ok(()),
     }
 }
 
@@ -289,8 +318,8 @@ fn with_described(own: &DomainRegistry, file: &EventFile, at: &Where) -> DomainR
 /// A whole pass would slow every large import. A domain that first comes behind so many events goes by HTTP.
 const NAMING_EVENTS: usize = 1000;
 
-const AFTER_A_FAILURE: &str = "a repeat of this command applies nothing twice, but a changed file is a new import. \
-    --retry-rejected gives rejected events another try";
+const AFTER_A_FAILURE: &str = "a repeat of this command applies nothing twice. --retry-rejected gives rejected events \
+    another try, and --rejects FILE writes their rows down for a correction";
 const HAS_ORIGIN: &str = "it has an \"origin\", so it comes from `backup events`. Sent again, it gets today's time, and \
     its outcome may change. Nothing was sent. Undo events with `restore --without`, or give --resend";
 const NOTHING_TO_RETRY: &str = "--retry-rejected finds no run of this file and these options that applied only a part. \

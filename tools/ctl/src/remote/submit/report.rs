@@ -10,7 +10,7 @@ use std::time::Instant;
 use assize_api::EventAnswer;
 use assize_domain::DomainRegistry;
 use assize_tools::aside;
-use assize_tools::events::{BadLines, GivenEvent, next_retry};
+use assize_tools::events::{BadLines, GivenEvent};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
@@ -189,6 +189,9 @@ pub(super) struct Report<'a, 'p> {
     pub(super) remarks: Vec<String>,
     /// With `--rejects`: those, and the rows that had no effect.
     pub(super) rejects: Option<BadLines>,
+    /// No row may follow a rejected one, unless that exists (U39).
+    pub(super) stops_at_rejection: bool,
+    stopped_at: Option<u64>,
     /// For each of the next events: what came of it by the wire protocol.
     first_tries: VecDeque<FirstTry>,
     /// The first line that did not end as it should.
@@ -225,6 +228,8 @@ impl<'a, 'p> Report<'a, 'p> {
             left_out: 0,
             remarks: Vec::new(),
             rejects: None,
+            stops_at_rejection: false,
+            stopped_at: None,
             first_tries: VecDeque::new(),
             unexpected_from: None,
             rejections: Vec::new(),
@@ -263,12 +268,11 @@ impl<'a, 'p> Report<'a, 'p> {
                 let why: String =
                     [status].into_iter().chain(answer.reason_text).collect::<Vec<&str>>().join(": ");
                 // After a conflict the key's first event may have taken effect, so the row keeps that key.
-                let retry: u32 =
-                    if matches!(status, "rejected" | "fault") { next_retry(asked.key).1 } else { 0 };
-                rejects.add_for_retry(asked.line_of(answer), &why, retry);
-                asked.lines.iter().for_each(|line| {
-                    rejects.add_for_retry(*line, "another row of its transaction failed", retry)
-                });
+                let is_used_up = matches!(status, "rejected" | "fault");
+                rejects.add_sent(asked.line_of(answer), &why, asked.key, is_used_up);
+                for line in asked.lines {
+                    rejects.add_sent(*line, "another row of its transaction failed", asked.key, is_used_up);
+                }
             }
         }
         if self.printer.is_json() {
@@ -334,6 +338,12 @@ impl<'a, 'p> Report<'a, 'p> {
                 Some("expired") if !sent.has_deadline => Some("the event was not decided in time"),
                 _ => None,
             };
+            if self.stops_at_rejection
+                && !answer.is_as_expected(&asked)
+                && whole.reason_name.as_deref() != Some("exists")
+            {
+                self.stopped_at = Some(asked.line_of(&answer)).filter(|_| why.is_none());
+            }
             if let (None, Some(why)) = (&undecided, why) {
                 self.flush()?;
                 undecided = Some((self.answered(), format!("stopped at line {}: {why}", asked.line)));
@@ -394,6 +404,10 @@ impl<'a, 'p> Report<'a, 'p> {
         self.unexpected_from.is_none() && self.left_out == 0
     }
 
+    pub(super) fn has_stopped(&self) -> bool {
+        self.stopped_at.is_some()
+    }
+
     pub(super) fn has_applied(&self) -> bool {
         self.outcomes.iter().any(|(status, _)| matches!(status.as_str(), "applied" | "accepted"))
     }
@@ -413,6 +427,12 @@ impl<'a, 'p> Report<'a, 'p> {
         {
             aside::say(format_args!("assizectl: {}", self.summary()));
         }
+        if let Some(line) = self.stopped_at.filter(|_| self.told() < self.progress.count) {
+            aside::say(format_args!(
+                "assizectl: stopped at line {line}, because that row could not get its date behind later ones. Mend the \
+                 cause, and repeat the command with --retry-rejected. To go on without the row, give --keep-going"
+            ));
+        }
         for sentence in self.comparison.sentences() {
             aside::say(format_args!("assizectl: {sentence}"));
         }
@@ -425,7 +445,10 @@ impl<'a, 'p> Report<'a, 'p> {
         let mut summary = format!("{} {}: {}", self.progress.count, self.progress.what, outcomes.join(", "));
         let open = self.progress.count - self.told();
         if open > 0 {
-            summary.push_str(&format!(", {open} without an answer"));
+            summary.push_str(&format!(
+                ", {open} {}",
+                if self.has_stopped() { "not sent" } else { "without an answer" }
+            ));
         }
         for (count, what) in [
             (self.duplicates.saturating_sub(self.resent), "had been sent before, and had no new effect"),

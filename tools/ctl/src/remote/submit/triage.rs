@@ -1,6 +1,6 @@
 //! Finds all bad lines of a file before anything is sent, and refuses the file or leaves them out (U9, U13).
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use assize_api::CheckAnswer;
 use assize_domain::DomainRegistry;
@@ -39,7 +39,7 @@ pub(super) fn triage<'a>(
     }
     let sums = std::mem::take(&mut survey.recounts).sums();
     if !sums.is_empty() && matches!(command.repeated, None | Some(Repeated::Refuse)) {
-        tell_recounts(file, encoder, &sums, command.repeated.map(|_| &mut survey.bad))?;
+        tell_recounts(file, encoder, &sums, &mut survey.bad)?;
     }
     let mut bad: BadLines = std::mem::take(&mut survey.bad);
     if let Some(first) = bad.first(&file.name) {
@@ -127,14 +127,13 @@ fn ask_about_unencoded(
     Ok(())
 }
 
-/// Warns of the items that several rows count, or notes those rows as bad.
+/// Notes the rows that count one item as bad.
 fn tell_recounts(
     file: &EventFile,
     encoder: &mut Encoder<'_>,
     sums: &HashMap<u64, (u64, u128)>,
-    mut bad: Option<&mut BadLines>,
+    bad: &mut BadLines,
 ) -> Result<(), Ended> {
-    let mut items: BTreeMap<u64, (String, Vec<String>)> = BTreeMap::new();
     let mut reader = file.rows().map_err(|error| malformed(&error))?;
     loop {
         let row = match reader.read_encoded(encoder) {
@@ -148,24 +147,13 @@ fn tell_recounts(
                 }
             }
         };
-        let Some((first, _)) = sums.get(&row.place.line) else { continue };
-        let (name, lines) =
-            items.entry(*first).or_insert_with(|| (shown(row.entities.trim_end_matches('\0')), Vec::new()));
-        lines.extend((lines.len() < LINES_SHOWN).then(|| row.place.line.to_string()));
-        bad.iter_mut().for_each(|bad| bad.add(row.place.line, &format!("{name} is counted in several rows")));
-    }
-    if bad.is_none() {
-        let mut listed: String = items
-            .values()
-            .take(ITEMS_SHOWN)
-            .map(|(name, lines)| format!("\n  {name} in lines {}", lines.join(", ")))
-            .collect();
-        listed.extend(
-            (items.len() > ITEMS_SHOWN).then(|| format!("\n  and {} more items", items.len() - ITEMS_SHOWN)),
-        );
-        aside::say(format_args!(
-            "assizectl: warning: several rows count one item, and the last wins. --repeated sum adds them up{listed}"
-        ));
+        if sums.contains_key(&row.place.line) {
+            let name = shown(row.entities.trim_end_matches('\0'));
+            let why = format!(
+                "{name} is counted in several rows. --repeated sum adds them up, and --repeated last takes the last"
+            );
+            bad.add(row.place.line, &why);
+        }
     }
     Ok(())
 }
@@ -201,5 +189,3 @@ fn refusal(first: &FileError, bad: &BadLines, is_whole: bool, table: &TableFlags
 }
 
 const ASKED_TOGETHER: usize = 1000;
-const ITEMS_SHOWN: usize = 100;
-const LINES_SHOWN: usize = 20;

@@ -1,0 +1,170 @@
+//! The currency of a row's amount: where the row names it, and what follows from it (U37).
+
+use std::cell::{Cell, OnceCell, RefCell};
+
+use iso_currency::Currency;
+use serde_json::Value;
+
+use super::column::Column;
+use super::exact::Factor;
+use super::header::Header;
+use super::money::is_symbol;
+use super::rows::Row;
+use super::table_flags::{Scale, TableFlags};
+use crate::shown::shown;
+
+/// The member of an event that names the currency of the amounts beside it, and the title of such a column.
+pub(super) const CURRENCY: &str = "currency";
+
+/// Those of one member, during one pass.
+pub(super) struct Currencies {
+    /// The amount's column.
+    amount: String,
+    /// None if the factor follows the currency.
+    factor: Option<Factor>,
+    /// Another column that names each row's.
+    pub(super) column: Option<Column>,
+    /// Something in the event or in the options follows it, so the rows may have several.
+    may_differ: bool,
+    first: OnceCell<String>,
+    /// As the last row has written it; empty if it has none.
+    last: RefCell<String>,
+    /// The fixed factor gives the smallest units of some row's currency.
+    has_fitting: Cell<bool>,
+}
+
+impl Currencies {
+    /// `is_in_event`: the event has a member for the currency, so a column of that title speaks of this amount.
+    pub(super) fn of(
+        amount: &Column,
+        is_in_event: bool,
+        header: &Header,
+        flags: &TableFlags,
+    ) -> Result<Currencies, String> {
+        let scale = flags.scale.iter().find(|(column, _)| header.place(column) == Ok(amount.place));
+        let (factor, column) = match scale {
+            Some((_, Scale::OfCurrency(column))) => (None, Some(Column::of(column, header, flags)?)),
+            _ => {
+                let title =
+                    header.place(CURRENCY).ok().filter(|_| is_in_event).map(|at| header.row().cell(at));
+                let titled = title.and_then(|title| Column::of(title, header, flags).ok());
+                (Some(amount.scale.unwrap_or(Factor::ONE)), titled)
+            }
+        };
+        let column = column.filter(|column| column.place != amount.place);
+        let mut named = flags.set.iter().flat_map(|setting| setting.columns());
+        let is_used = column.as_ref().is_some_and(|column| {
+            flags.set.is_empty() || named.any(|name| header.place(name) == Ok(column.place))
+        });
+        let currencies = Currencies {
+            amount: amount.name.clone(),
+            factor,
+            may_differ: factor.is_none() || is_used,
+            column,
+            first: OnceCell::new(),
+            last: RefCell::default(),
+            has_fitting: Cell::new(false),
+        };
+        let mut first_rows = header.below().iter().filter_map(|row| currencies.in_column(row));
+        currencies.has_fitting.set(factor.is_some() && first_rows.any(|word| units_in(word) == factor));
+        Ok(currencies)
+    }
+
+    /// `--text` says that the column is not about this amount.
+    fn in_column<'a>(&'a self, row: &'a Row) -> Option<&'a str> {
+        let column = self.column.as_ref().filter(|column| !column.is_text || self.factor.is_none())?;
+        Some(column.cell(row).ok()?.text).filter(|word| !word.is_empty())
+    }
+
+    /// The next row begins.
+    pub(super) fn begin(&self, row: &Row) -> Result<(), String> {
+        self.last.borrow_mut().clear();
+        self.in_column(row).map_or(Ok(()), |word| self.note(word))
+    }
+
+    /// A cell of this row names a currency.
+    pub(super) fn note(&self, word: &str) -> Result<(), String> {
+        let mut last = self.last.borrow_mut();
+        if !last.is_empty() {
+            return if may_be(word, &last) { Ok(()) } else { Err(both(word, &last)) };
+        }
+        last.push_str(word);
+        let first = self.first.get_or_init(|| word.to_owned());
+        if self.may_differ || first.eq_ignore_ascii_case(word) {
+            return Ok(());
+        }
+        let of_another = self.column.iter().map(|column| {
+            format!(". If the column {0} is not about this amount, give --text {0}", shown(&column.name))
+        });
+        Err(format!(
+            "{} is another currency than that of the earlier amounts, {}. --skip-bad --rejects FILE puts such rows into \
+             a file of their own{}",
+            shown(word),
+            shown(first),
+            of_another.collect::<String>()
+        ))
+    }
+
+    /// What this row's amount is multiplied by.
+    pub(super) fn factor(&self) -> Result<Factor, String> {
+        let last = self.last.borrow();
+        let Some(factor) = self.factor else {
+            return units_in(&last).ok_or_else(|| {
+                format!("{} is no code such as EUR, so --scale cannot find its smallest unit", shown(&last))
+            });
+        };
+        let Some(column) = self.column.as_ref().filter(|_| factor != Factor::ONE) else { return Ok(factor) };
+        match units_in(&last) {
+            Some(units) if units == factor => self.has_fitting.set(true),
+            Some(units) if self.has_fitting.get() => {
+                return Err(format!(
+                    "the factor for {last} is {units}, and for other rows {factor}: give --scale '{}={{{}}}'. If one \
+                     factor is meant for all, give --text {}",
+                    self.amount,
+                    column.name,
+                    shown(&column.name)
+                ));
+            }
+            _ => {}
+        }
+        Ok(factor)
+    }
+
+    /// Compares this row's with what its event says. An event that names none gets it, so that its domain can compare.
+    pub(super) fn settle(&self, of_event: &mut Value) -> Result<(), String> {
+        let last = self.last.borrow();
+        match of_event.as_str() {
+            Some(said) if !last.is_empty() && !may_be(&last, said) => return Err(both(&last, said)),
+            None if of_event.is_null()
+                && let Some(currency) = coded(&last) =>
+            {
+                *of_event = currency.code().into()
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+fn coded(word: &str) -> Option<Currency> {
+    Currency::from_code(&word.to_ascii_uppercase())
+}
+
+/// How many of its smallest units a currency has.
+fn units_in(word: &str) -> Option<Factor> {
+    format!("1e{}", coded(word)?.exponent()?).parse().ok()
+}
+
+/// Whether what a cell has written may be this currency. Of a word such as `kr` nothing is known.
+fn may_be(written: &str, currency: &str) -> bool {
+    let symbol = written.chars().next_back().filter(|last| is_symbol(*last));
+    match (coded(written), coded(currency)) {
+        (Some(written), Some(currency)) => written == currency,
+        (None, Some(currency)) => symbol.is_none_or(|symbol| currency.symbol().symbol.contains(symbol)),
+        (_, None) => true,
+    }
+}
+
+fn both(written: &str, currency: &str) -> String {
+    format!("the amount is in {}, and the row's currency is {}", shown(written), shown(currency))
+}
