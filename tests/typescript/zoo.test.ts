@@ -131,3 +131,11 @@ await test("z18_a_wrong_declaration_fails_the_build", async () => {
         await assert.rejects(sandbox(`.assize/wrong-${number}.ts`), cause);
     }
 });
+
+await test("z35_an_id_keeps_its_characters", async () => {
+    const box = await open();
+    for (const name of [UUID, UUID.toUpperCase(), UUID.replaceAll("-", ""), "cash"]) {
+        assert.equal(await box.submit({ name: { guest: name, other: name } }), `${name} ${name}`);
+        assert.deepEqual(await box.get("named", name), { id: name, other: name });
+    }
+});

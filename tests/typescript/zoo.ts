@@ -28,6 +28,7 @@ const app = domain("zoo", {
         },
         // Its key is its whole name.
         visit: { kind: 3, id: { market: t.u16, day: t.u32, number: t.u64 }, partition: "market", compact: true, state: { fee: t.u128 } },
+        named: { kind: 5, id: { name: t.verbatim(36) }, state: { other: t.verbatim(36) } },
         guest: { kind: 4, id: t.text(20), state: { visits: t.u32 } },
     },
     events: {
@@ -42,6 +43,7 @@ const app = domain("zoo", {
         leave: { visit: t.id("visit") },
         greet: reach({ pen: t.id("pen"), name: t.text(20) }),
         count: { pen: t.id("pen") },
+        name: { guest: t.id("named"), other: t.verbatim(36) },
     },
     response: t.option(t.text(900)),
     reasons: ["closed"],
@@ -126,6 +128,7 @@ export default app.rules(
             tx.create(guest, { visits: 0 });
             return String(tx.update(guest, (it) => (it.visits = tx.get(pen).small[0])).visits);
         },
+        name: (tx, { guest, other }) => `${app.key(guest).name} ${tx.create(guest, { other }).other}`,
         count: () => [++calls, isInteger("12"), recur(30), divide(5n, 2n), divide(-5n, 2n), divide(5n, -2n), divide(4n, 3n)].join(" "),
     },
     {

@@ -39,8 +39,8 @@ pub use reports::Figures;
 pub use totals::Totals;
 pub use transfers::{Balancing, Leg, Reversal, State, Transfer};
 
-/// Of an account or a transfer: a UUID, or any other text.
-pub type Name = Label<44>;
+/// Of an account or a transfer: any text, which keeps its characters.
+pub type Name = Verbatim<44>;
 
 /// Such as `EUR`. Only accounts with the same text can pay each other.
 pub type Currency = Text<8>;

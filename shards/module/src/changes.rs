@@ -17,8 +17,13 @@ pub(crate) fn breaches(old: &Description, new: &Description) -> Vec<String> {
             )),
         }
     }
-    let kept = found.compare_names("the event ", &old.events, &new.events, |event| &event.name);
-    old.events.iter().zip(&new.events).take(kept).for_each(|(old, new)| found.compare_events(old, new));
+    found.compare_names("the event ", &old.events, &new.events, |event| &event.name);
+    for event in &old.events {
+        new.events
+            .iter()
+            .filter(|now| now.name == event.name)
+            .for_each(|now| found.compare_events(event, now));
+    }
     found.compare_names("the reason ", &old.reasons, &new.reasons, |name| name);
     found.compare("response", &old.response, &new.response);
     found.found
@@ -91,22 +96,33 @@ impl Breaches<'_> {
         }
     }
 
-    /// Returns how many of the first ones have kept their places.
-    fn compare_names<T>(&mut self, what: &str, old: &[T], new: &[T], name: impl Fn(&T) -> &String) -> usize {
-        let kept = old.iter().zip(new).take_while(|(old, new)| name(old) == name(new)).count();
-        if let Some(lost) = old.get(kept).map(&name) {
-            self.add(match new.iter().any(|other| name(other) == lost) {
-                true => format!("{what}`{lost}` has moved: keep the order, and add new ones at the end"),
-                false => format!("{what}`{lost}` was removed or renamed: keep it, also if no rule uses it"),
-            });
+    /// Names each one that is gone, and the first of the others that has lost its place.
+    fn compare_names<T>(&mut self, what: &str, old: &[T], new: &[T], name: impl Fn(&T) -> &String) {
+        let has = |all: &[T], wanted: &T| all.iter().any(|it| name(it) == name(wanted));
+        for lost in old.iter().filter(|it| !has(new, it)).map(&name) {
+            self.add(format!("{what}`{lost}` was removed or renamed: keep it, also if no rule uses it"));
         }
-        kept
+        // Behind one that is gone, only a change of their order counts.
+        let has_all = old.iter().all(|it| has(new, it));
+        let mut pairs =
+            old.iter().filter(|it| has(new, it)).zip(new.iter().filter(|it| has_all || has(old, it)));
+        if let Some((moved, _)) = pairs.find(|(old, new)| name(old) != name(new)) {
+            self.add(format!(
+                "{what}`{}` has moved: keep the order, and add new ones at the end",
+                name(moved)
+            ));
+        }
     }
 
-    /// Compares fields or variants, and returns the new ones at their end.
-    fn compare_parts<'n>(&mut self, path: &str, old: &[Field], new: &'n [Field]) -> &'n [Field] {
-        let kept = self.compare_names(&format!("in `{path}`, "), old, new, |part| &part.name);
-        for (old, new) in old.iter().zip(new).take(kept) {
+    /// Compares fields or variants, and returns the new ones. If one is gone, they may be its new names.
+    fn compare_parts<'n>(&mut self, path: &str, old: &[Field], new: &'n [Field]) -> Vec<&'n Field> {
+        self.compare_names(&format!("in `{path}`, "), old, new, |part| &part.name);
+        let mut added = Vec::new();
+        for new in new {
+            let Some(old) = old.iter().find(|old| old.name == new.name) else {
+                added.push(new);
+                continue;
+            };
             let path = format!("{path}.{}", old.name);
             self.compare(&path, &old.holds, &new.holds);
             if old.added != new.added {
@@ -114,7 +130,7 @@ impl Breaches<'_> {
                 self.add(format!("`#[added]` decides the bytes of `{path}`: {remedy} that mark"));
             }
         }
-        if kept == old.len() { &new[kept..] } else { &[] }
+        if new.len() - added.len() == old.len() { added } else { Vec::new() }
     }
 
     fn compare_fields(&mut self, path: &str, old: &[Field], new: &[Field]) {
@@ -170,6 +186,7 @@ fn in_words(holds: &Type, description: &Description) -> String {
         Type::Uuid => "Uuid".into(),
         Type::Text(most) => format!("Text<{most}>"),
         Type::Label(most) => format!("Label<{most}>"),
+        Type::Verbatim(most) => format!("Verbatim<{most}>"),
         Type::Id(number) => {
             format!("Id<{}> of kind {number}", description.kind(*number).map_or("", |kind| &kind.name))
         }
@@ -330,6 +347,19 @@ mod tests {
             let found = breaches(&tally(|_| {}), &new);
             assert!(found.len() == 1 && found[0].contains(words), "{words}: {found:?}");
         }
+    }
+
+    #[test]
+    fn z10_a_field_that_has_moved_hides_no_other_breach() {
+        let new = tally(|it| {
+            it.kinds[0].fields[0].holds = Type::Bool;
+            it.kinds[0].fields.insert(0, note(false));
+        });
+        let found = breaches(&tally(|_| {}), &new).join("\n");
+        assert!(
+            ["`total` has moved", "and is bool", "`counter.note` is new"].iter().all(|it| found.contains(it)),
+            "{found}"
+        );
     }
 
     #[test]

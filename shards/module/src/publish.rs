@@ -191,6 +191,10 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
             return Err(Refusal::Impossible(format!("the cluster has no domain `{name}`")));
         }
     };
+    // No name in a description stands before a colon.
+    if !in_force.engine().has_verbatim() && next.description.to_json().contains("\"verbatim\":") {
+        return Err(Refusal::Impossible(VERBATIM_NEEDS_UPGRADE.into()));
+    }
     let types = types_of(&next.description).map_err(Refusal::Impossible)?.domain(u16::MAX, None);
     if let Some((current, reach)) =
         current.as_ref().zip(types.reach()).filter(|_| matches!(wish, Wish::Module(_)))
@@ -576,6 +580,8 @@ impl<L: Leader> Writer<'_, L> {
     }
 }
 
+const VERBATIM_NEEDS_UPGRADE: &str =
+    "the type `Verbatim` needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
 const SWEEP_NEEDS_UPGRADE: &str =
     "a sweep needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
 

@@ -198,8 +198,18 @@ fn a_row_that_is_lost_stands_out_among_the_repeats_of_an_overlapping_export() {
         --set amount={Amount} --set at={Date} --time-zone UTC --order-by Date";
     let options: Vec<&str> = options.split_whitespace().collect();
     assert!(import(&engine, "Date,Amount\n2018-01-01,1\n2018-01-03,2\n", &options).0.status.success());
-    let (ended, _) =
-        import(&engine, "Date,Amount\n2018-01-01,1\n2018-01-02,4\n2018-01-03,2\n2018-01-04,8\n", &options);
+    let later = "Date,Amount\n2018-01-01,1\n2018-01-02,4\n2018-01-03,2\n2018-01-04,8\n";
+    let (ended, rejects) = import(&engine, later, &options);
+    assert!(
+        text(&ended).contains("2 not sent") && text(&ended).contains("stopped at line 3"),
+        "{}",
+        text(&ended)
+    );
+    assert_eq!(
+        (ended.status.code(), rejects.lines().count(), balance(&engine, "giro")),
+        (Some(11), 3, json!(3))
+    );
+    let (ended, _) = import(&engine, later, &[&options[..], &["--keep-going"]].concat());
     for line in
         ["2 rejected, the first on line 2: exists", "1 rejected, the first on line 3: date_out_of_order"]
     {
@@ -211,6 +221,41 @@ fn a_row_that_is_lost_stands_out_among_the_repeats_of_an_overlapping_export() {
         &[&options[..], &["--skip-bad"]].concat(),
     );
     assert_eq!((ended.status.code(), balance(&engine, "giro")), (Some(2), json!(11)), "{}", text(&ended));
+}
+
+#[test]
+fn u39_a_dated_import_stops_at_a_rejection_and_books_each_payment_with_its_fee() {
+    let site = single();
+    let engine = site.start();
+    apply(&engine, &json!(["giro", "fees", "ann"].map(|name| open(name, "EUR", "none"))));
+    let options = "--each-row ledger/chain --time-zone UTC --order-by Date --scale Gross=100 --scale Fee=100 \
+        --set 0.transfer={Id} --set 0.debit={From} --set 0.credit=giro --set 0.amount={Gross} --set 0.at={Date} \
+        --set 1.transfer={Id}/fee --set 1.debit=fees --set 1.credit=giro --set 1.amount={Fee} --set 1.at={Date} \
+        --swap 0.amount=0.debit,0.credit --swap 1.amount=1.debit,1.credit";
+    let options: Vec<&str> = options.split_whitespace().collect();
+    let table = "Date,Id,From,Currency,Gross,Fee\n2018-03-02,P1,ann,EUR,84.00,-4.25\n2018-03-05,P2,bo,EUR,200.00,-6.10\n\
+        2018-03-09,P3,ann,EUR,-50.00,\n";
+    let (ended, _) = import(&engine, table, &options);
+    assert_eq!((ended.status.code(), balance(&engine, "giro")), (Some(11), json!(7975)), "{}", text(&ended));
+    apply(&engine, &json!([open("bo", "EUR", "none")]));
+    let (ended, _) = import(&engine, table, &options);
+    assert_eq!([balance(&engine, "giro"), balance(&engine, "fees")], [22365, 1035], "{}", text(&ended));
+    let (ended, _) = import(&engine, &table.replace("EUR", "USD").replace('P', "Q"), &options);
+    assert!(text(&ended).contains("other_currency") && balance(&engine, "giro") == 22365, "{}", text(&ended));
+}
+
+#[test]
+fn z35_an_id_of_the_ledger_keeps_its_characters() {
+    let site = single();
+    let engine = site.start();
+    let uuid = "9e107d9d-372b-b682-6bd8-1d3542a419d6";
+    let mut names = [uuid.to_owned(), uuid.replace('-', ""), uuid.to_uppercase()];
+    apply(&engine, &names.iter().map(|name| open(name, "EUR", "none")).collect());
+    let listed = crate::ctl::ctl_json(&["list", "ledger", "--kind", "account", "--http", &engine.http()], 0);
+    let mut listed: Vec<&str> = listed.iter().map(|it| it["state"]["id"].as_str().unwrap()).collect();
+    listed.sort_unstable();
+    names.sort_unstable();
+    assert_eq!(listed, names);
 }
 
 #[test]

@@ -138,7 +138,7 @@ export const Answer = t.enum({
     moved_each: { amounts: t.list(t.u128, CHAIN_LEGS) },
 });
 
-const named = { id: { books: t.u16, name: t.label(44) }, partition: "books", firstIsOptional: true };
+const named = { id: { books: t.u16, name: t.verbatim(44) }, partition: "books", firstIsOptional: true };
 
 /** A transaction has room for over 1,100 events that change so much. Its fuel lasts for about 630 transfers. */
 const small = { kib: 2 };
