@@ -9,6 +9,9 @@ WORKDIR /assize
 COPY . .
 ARG ASSIZE_COMMIT
 RUN cargo build --profile dist --locked --bins --features kafka,compiler
+# The interpreter for `assize new --typescript`. A replica needs none, and that command says so if it is missing.
+RUN mkdir /share && { apt-get update && apt-get install -y --no-install-recommends clang lld wasi-libc libclang-rt-dev-wasm32 \
+    && tools/typescript/interpreter/build /share/quickjs.wasm || echo "warning: this image cannot start projects in TypeScript"; }
 
 FROM debian:trixie-slim
 RUN apt-get update && apt-get install -y --no-install-recommends libssl3t64 ca-certificates libibverbs1 ibverbs-providers \
@@ -18,6 +21,7 @@ RUN useradd --system --uid 999 --home-dir /var/lib/assize assize \
     && install -d -o assize -g assize -m 700 /var/lib/assize /var/lib/assize/data /var/lib/assize-shared
 COPY --from=build /assize/target/dist/assize /assize/target/dist/assizectl \
     /assize/target/dist/assize-load /assize/target/dist/assize-kafka /usr/local/bin/
+COPY --from=build /share /usr/local/share/assize
 COPY engine/packaging/entrypoint.sh /usr/local/bin/
 # Kubernetes checks runAsNonRoot only against a number.
 USER 999

@@ -104,6 +104,12 @@ await test("z20_the_guide_leads_from_new_to_publish", async ({ signal }) => {
     assert.match(second.stderr, /another `assize dev` runs/);
 
     const alice = () => shell(`assizectl get bank account:alice --http 127.0.0.1:${port} 2>&1 || true`);
+    await dev.interrupt();
+    dev = new Dev(signal, "--forward", "36000d");
+    await dev.says(/The clock is 36000d ahead.*Serving/s);
+    shell(`${functions} send later '{"deposit": {"account": "alice", "amount": 1}}'`);
+    const status = (await (await fetch(`http://127.0.0.1:${port}/v1/status`)).json()) as { stream_time: string };
+    assert.ok(Date.parse(status.stream_time) > Date.now() + 35_999 * 86_400_000, status.stream_time);
     for (const options of [[], ["--reset"]]) {
         await dev.interrupt();
         dev = new Dev(signal, ...options);

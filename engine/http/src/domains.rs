@@ -34,8 +34,12 @@ pub(crate) async fn describe(
 pub(crate) fn module_status(domain: &dyn Domain) -> Option<ModuleStatus> {
     let facts = domain.module()?;
     let runtime = if facts.is_compiled { "compiler" } else { "interpreter" };
-    Some(ModuleStatus { hash: facts.hash.to_string(), runtime: runtime.to_owned() })
+    let warning = facts.compares_wrongly.then(|| COMPARES_WRONGLY.to_owned());
+    Some(ModuleStatus { hash: facts.hash.to_string(), runtime: runtime.to_owned(), warning })
 }
+
+const COMPARES_WRONGLY: &str = "its interpreter compares a negative bigint with a large or fractional number the wrong \
+    way round. In its project run `assize new --refresh`, install the packages, and publish";
 
 /// That of the newest version, whichever is in force.
 pub(crate) fn schema(domains: &DomainRegistry, id: DomainId) -> Option<Value> {

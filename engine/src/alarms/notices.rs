@@ -19,6 +19,9 @@ pub(crate) fn log(notice: &Notice) {
             ". Before this replica restarts, `assizectl divergence show` has both results",
         );
     }
+    if let (Notice::TimerStuck(_), Some(at)) = (notice, text.find("The entity is ")) {
+        text.replace_range(at.., "`assizectl status` names the entity");
+    }
     match level {
         Level::Info | Level::Over(_) => tracing::info!(from, leader, slot, ballot, digest, %code, "{text}"),
         Level::Warning => tracing::warn!(from, leader, slot, ballot, digest, %code, "{text}"),

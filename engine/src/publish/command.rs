@@ -86,6 +86,10 @@ pub struct DevCommand {
     /// Delete the entities and the versions of earlier runs in this folder
     #[arg(long)]
     pub reset: bool,
+
+    /// Move the clock forward by so much, such as 31d. It stays ahead until --reset
+    #[arg(long, value_name = "DURATION", value_parser = crate::config::duration_ns)]
+    pub forward: Option<u64>,
 }
 
 /// How a command reaches a cluster.

@@ -5,6 +5,7 @@
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -21,7 +22,8 @@ use super::typescript::Builder;
 use super::{ClusterOptions, DevCommand, Failure, checked};
 use crate::Ring;
 use crate::boot::{self, NewDisk};
-use crate::config::{ConfigFile, FormatArgs};
+use crate::config::{ConfigFile, FormatArgs, show_duration_ns};
+use crate::reactor::AHEAD_NS;
 
 /// Returns only when the replica cannot start, or has failed.
 pub(crate) fn dev(command: &DevCommand, domains: DomainRegistry) -> Result<(), Failure> {
@@ -39,6 +41,7 @@ pub(crate) fn dev(command: &DevCommand, domains: DomainRegistry) -> Result<(), F
     std::net::TcpListener::bind(&address)
         .map_err(|error| format!("{address}: {error}. Choose another port with --http"))?;
     let config = prepare(&folder, &address, command.reset, &domains)?;
+    move_clock(&folder, command)?;
     // The port is its own from here on, so no other cluster gets these rules.
     let ring = Ring::start(config, domains).map_err(|error| error.to_string())?;
     if !assize_module::HAS_COMPILER {
@@ -57,8 +60,25 @@ fn lock(folder: &Path) -> Result<File, String> {
         .and_then(|()| fs::write(folder.join(".gitignore"), "*\n"))
         .and_then(|()| File::create(folder.join("lock")))
         .map_err(|error| format!("{} cannot be written: {error}", folder.display()))?;
-    file.try_lock().map_err(|_| "another `assize dev` runs in this folder")?;
+    file.try_lock().map_err(|_| "another `assize dev` runs in this folder: stop it first")?;
     Ok(file)
+}
+
+/// The entities have the later time already, so the clock never goes back while they are kept.
+fn move_clock(folder: &Path, command: &DevCommand) -> Result<(), String> {
+    let path = folder.join("ahead_ns");
+    let before = fs::read_to_string(&path).ok().filter(|_| !command.reset).and_then(|text| text.parse().ok());
+    let ahead_ns = command.forward.unwrap_or(0).saturating_add(before.unwrap_or(0));
+    if ahead_ns > AHEAD_NS_MAX {
+        return Err("the clock can be at most 36500d ahead".to_owned());
+    }
+    fs::write(&path, ahead_ns.to_string())
+        .map_err(|error| format!("{} cannot be written: {error}", path.display()))?;
+    AHEAD_NS.store(ahead_ns, Ordering::Relaxed);
+    if ahead_ns > 0 {
+        show(&format!("The clock is {} ahead.\n", show_duration_ns(ahead_ns)));
+    }
+    Ok(())
 }
 
 /// Returns the path of the configuration.
@@ -168,4 +188,5 @@ fn show(text: &str) {
     drop(io::stdout().write_all(text.as_bytes()));
 }
 
+const AHEAD_NS_MAX: u64 = 36_500 * 86_400 * 1_000_000_000;
 const ANSWERED_WITHIN: Duration = Duration::from_secs(30);

@@ -2,7 +2,7 @@
 
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 use std::{io, ptr};
 
@@ -141,24 +141,31 @@ pub fn mailbox() -> io::Result<(Mailbox, Receiver<CoreMessage>, Parker)> {
     Ok((Mailbox { sender, doing: Arc::new(Doing::new()), wake }, receiver, parker))
 }
 
+/// What `assize dev` adds to the wall clock of each core that starts afterwards.
+pub(crate) static AHEAD_NS: AtomicU64 = AtomicU64::new(0);
+
 /// The clocks that a core is told of.
 #[derive(Debug)]
 pub struct Clock {
     start_ns: u64,
+    ahead_ns: u64,
 }
 
 impl Clock {
     /// A clock whose monotonic side begins a little above zero.
     #[must_use]
     pub fn new() -> Clock {
-        Clock { start_ns: boottime_ns() }
+        Clock { start_ns: boottime_ns(), ahead_ns: AHEAD_NS.load(Ordering::Relaxed) }
     }
 
     /// The time now.
     #[must_use]
     pub fn now(&self) -> Now {
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Now { monotonic_ns: boottime_ns() - self.start_ns + 1, wall_ns: wall.as_nanos() as u64 }
+        Now {
+            monotonic_ns: boottime_ns() - self.start_ns + 1,
+            wall_ns: wall.as_nanos() as u64 + self.ahead_ns,
+        }
     }
 }
 

@@ -7,12 +7,14 @@
 mod cold;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 
+use assize_domain::notation::entity_in_words;
 use assize_domain::{Payload, Timers};
 use assize_wire::canary::{self, Canary};
-use assize_wire::{DomainId, EntityId, LogicVersions, StreamTime};
+use assize_wire::{DomainId, LogicVersions, StreamTime};
 
 use crate::arbiter::{DomainCall, Purpose, Rules};
 use crate::lsm::runs::Row;
@@ -34,6 +36,8 @@ pub struct TimerIndex {
     /// When each pause ends, on the monotonic clock.
     pauses: BTreeSet<(u64, u32)>,
     cold: ColdTimers,
+    /// What was in force when the pauses began.
+    paused_under: Option<LogicVersions>,
     /// It has known all timers once since this start.
     has_counted: bool,
 }
@@ -67,14 +71,26 @@ pub struct DueEvent {
 }
 
 /// A timer that does not come to its end (T5).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimerTrouble {
-    /// The entity's domain.
-    pub domain: DomainId,
-    /// The entity.
-    pub entity: EntityId,
+    /// The name of the entity's domain.
+    pub domain: String,
+    /// The entity, as its author calls it.
+    pub entity: String,
     /// The domain panicked when it was asked. Otherwise its event leaves it due.
     pub panicked: bool,
+}
+
+impl TimerTrouble {
+    #[cold]
+    fn of(name: Name, state: &[u8], panicked: bool, rules: &Rules) -> TimerTrouble {
+        let domain = rules.domains.newest_of(name.domain()).expect("its domain was asked");
+        TimerTrouble {
+            domain: domain.name().into(),
+            entity: entity_in_words(domain, name.id(), state),
+            panicked,
+        }
+    }
 }
 
 impl TimerIndex {
@@ -223,18 +239,14 @@ impl TimerIndex {
             store.entities.cache.timed = self.paused.len() as u32;
             // The index may be a step behind the state.
             let (name, state) = store.entities.watched(record)?;
-            let payload = self.domains.ask(rules, name, |timers| {
+            let payload = self.domains.ask(rules, name, state, |timers| {
                 timers
                     .due(name.id(), state)
                     .filter(|due| *due <= now)
                     .and_then(|_| timers.event(name.id(), state))
             });
             if timer.tries >= TRIES_TOLD && !canary::armed(Canary::StuckTimerUntold) {
-                self.domains.trouble.get_or_insert(TimerTrouble {
-                    domain: name.domain(),
-                    entity: name.id(),
-                    panicked: false,
-                });
+                self.domains.trouble.get_or_insert_with(|| TimerTrouble::of(name, state, false, rules));
             }
             payload.map(|payload| DueEvent { domain: name.domain(), payload })
         };
@@ -272,6 +284,17 @@ impl TimerIndex {
         self.has_counted |= self.domains.logic.replace(*logic).is_some() && !self.cold.is_counting();
         self.cold.begin(&tags.map(|domains| domains != 0), store);
         store.entities.watch(tags);
+        self.end_pauses(logic, |record| store.entities.watched(record).map(|(name, _)| name.domain()));
+    }
+
+    /// T4: new rules may have mended what a timer's event failed at.
+    fn end_pauses(&mut self, logic: &LogicVersions, domain_of: impl Fn(u32) -> Option<DomainId>) {
+        let Some(before) = self.paused_under.replace(*logic) else { return };
+        let is_mended = |record: u32| domain_of(record).is_some_and(|it| before.get(it) != logic.get(it));
+        let tried = self.of_record.iter().filter(|(record, timer)| timer.tries > 0 && is_mended(**record));
+        for (record, due) in tried.map(|(record, timer)| (*record, timer.due)).collect::<Vec<_>>() {
+            self.put(record, Some(Timer { due, paused_until: 0, tries: 0 }));
+        }
     }
 
     /// Panics when the promise of this type is broken.
@@ -288,18 +311,24 @@ impl TimerIndex {
 
 impl Domains {
     fn due(&mut self, rules: &Rules, name: Name, state: &[u8]) -> Option<StreamTime> {
-        self.ask(rules, name, |timers| timers.due(name.id(), state))
+        self.ask(rules, name, state, |timers| timers.due(name.id(), state))
     }
 
     /// Asks the logic in force about an entity, if its domain has timers.
-    fn ask<T>(&mut self, rules: &Rules, name: Name, ask: impl Fn(&dyn Timers) -> Option<T>) -> Option<T> {
+    fn ask<T>(
+        &mut self,
+        rules: &Rules,
+        name: Name,
+        state: &[u8],
+        ask: impl Fn(&dyn Timers) -> Option<T>,
+    ) -> Option<T> {
         let version: u16 =
             self.logic.as_ref()?.get(name.domain()).filter(|_| !self.held.contains(&name.domain()))?;
         let domain = rules.domains.get(assize_wire::LogicVersion { domain: name.domain(), version })?;
         let (timers, mut answer) = (domain.timers()?, None);
         let call = DomainCall::outside_log(Purpose::Timer, name.domain(), &[]);
         if !rules.guard.call(&call, &mut || answer = ask(timers)) {
-            self.trouble = Some(TimerTrouble { domain: name.domain(), entity: name.id(), panicked: true });
+            self.trouble.get_or_insert_with(|| TimerTrouble::of(name, state, true, rules));
         }
         answer
     }
@@ -313,3 +342,31 @@ const PAUSE_NS_MAX: u64 = 3_600_000_000_000;
 
 /// The operator hears of a timer that was fired so often in vain: after about eight seconds.
 const TRIES_TOLD: u8 = 5;
+
+#[cfg(test)]
+mod tests {
+    use assize_wire::LogicVersion;
+
+    use super::*;
+
+    #[test]
+    fn t4_a_timer_that_has_failed_fires_at_once_under_new_rules() {
+        let domain_of = |record: u32| Some(DomainId(record as u16));
+        let mut logic = LogicVersions::NONE;
+        let mut index = TimerIndex::default();
+        for record in [1, 2] {
+            logic.set(LogicVersion { domain: DomainId(record as u16), version: 1 });
+            index.end_pauses(&logic, domain_of);
+        }
+        for record in [1, 2] {
+            index.put(record, Some(Timer { due: StreamTime(5), paused_until: PAUSE_NS_MAX, tries: 14 }));
+        }
+        index.end_pauses(&logic, domain_of);
+        assert_eq!(index.wait_ns(StreamTime(9), 0), PAUSE_NS_MAX);
+        logic.set(LogicVersion { domain: DomainId(2), version: 2 });
+        index.end_pauses(&logic, domain_of);
+        assert_eq!(index.wait_ns(StreamTime(9), 0), 0);
+        assert_eq!([1, 2].map(|record| index.of_record[&record].tries), [14, 0]);
+        index.check_invariants();
+    }
+}

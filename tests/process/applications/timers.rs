@@ -124,6 +124,12 @@ fn t5_a_broken_timer_raises_an_alarm_and_the_others_go_on() {
         let engine = site.start();
         apply(&engine, &json!({"domain": "post", "event": {"remind": {"reminder": 1, "panics": panics}}}));
         ask_until(&engine, "/v1/status", |status| status.json()["alarms"].to_string().contains(words));
+        let alarms = ask(&engine, "GET", "/v1/status").json()["alarms"].to_string();
+        assert!(
+            alarms.contains("a timer of post ") && alarms.contains("The entity is reminder:1"),
+            "{alarms}"
+        );
+        assert!(!engine.said().contains("reminder:1"), "S33: the log names no entity");
         // It has paused between its tries, or there would be thousands.
         assert!(outcomes(&engine).len() < 20);
         let hold = json!({"reserve": {"hold": "h", "account": "a", "amount": 0, "seconds": 0}});

@@ -216,3 +216,16 @@ fn z16_the_archive_has_a_publish_that_no_client_follows() {
     assert_eq!(submit(&engine, "add", 7, 1)["response"], 105);
     engine.stop();
 }
+
+#[test]
+fn z36_status_names_a_module_with_the_interpreter_of_0_4() {
+    let site = Site::formatted(Settings::small());
+    let engine = site.start();
+    let status = || text(&ctl(&["status", "--http", &engine.http()], 0));
+    publish(&engine, &Tally::times(1));
+    assert!(!status().contains("--refresh"), "{}", status());
+    let words =
+        r#"(data (i32.const 60000) "this is the interpreter alone: run `assize publish` in the folder")"#;
+    publish(&engine, &Tally { items: words.to_owned(), ..Tally::times(1) });
+    assert!(status().contains("warning: module tally: its interpreter compares"), "{}", status());
+}

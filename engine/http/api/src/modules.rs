@@ -11,6 +11,9 @@ pub struct ModuleStatus {
     pub hash: String,
     /// `compiler` or `interpreter`. No outcome depends on it.
     pub runtime: String,
+    /// What is known to be wrong with it, and the remedy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// What a publish has come to.

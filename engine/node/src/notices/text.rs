@@ -99,8 +99,8 @@ fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String 
         "its event fails, or leaves it due"
     };
     format!(
-        "the timer of entity {entity} in domain {domain} does not end: {why}. Other timers go on. Mend the domain's logic, or \
-         change the entity with an event"
+        "a timer of {domain} does not end: {why}. Other timers go on. Mend the domain's logic, or change the entity with \
+         an event. The entity is {entity}"
     )
 }
 

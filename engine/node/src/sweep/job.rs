@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use assize_domain::notation::Mention;
+use assize_domain::notation::entity_in_words;
 use assize_domain::reach::KindSweep;
 use assize_domain::{Domain, Payload};
 use assize_wire::EntityId;
@@ -81,7 +81,7 @@ impl Task {
     }
 
     pub(super) fn name(&self, domain: &dyn Domain) -> String {
-        name_of(domain, &self.first)
+        entity_in_words(domain, self.first.id, &self.first.state)
     }
 }
 
@@ -90,13 +90,6 @@ pub(super) fn misfit(domain: &dyn Domain, entity: &Found) -> Option<String> {
     let index = domain.reach()?.misfit(entity.id, &entity.state)?;
     Some(format!(
         "{} does not fit the index `{index}`, because the first id of `equal` lies in another partition than the entity",
-        name_of(domain, entity)
+        entity_in_words(domain, entity.id, &entity.state)
     ))
-}
-
-/// The name by which an operator can look an entity up. Its state may hold that name.
-fn name_of(domain: &dyn Domain, entity: &Found) -> String {
-    let Some(notation) = domain.notation() else { return format!("{:#x}", entity.id.0) };
-    let name = notation.name_in(entity.id, Mention::State(&entity.state));
-    name.unwrap_or_else(|| notation.entity_to_text(entity.id))
 }

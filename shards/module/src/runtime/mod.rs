@@ -75,6 +75,7 @@ pub(crate) struct Loaded {
     interpreted: Box<dyn Translation>,
     /// Set when the compiler has ended, or is not going to run.
     compiled: OnceLock<Option<Arc<dyn Translation>>>,
+    compares_wrongly: bool,
     /// The process could not make an instance of the machine code.
     has_fallen_back: AtomicBool,
 }
@@ -91,6 +92,9 @@ thread_local! {
     /// A call takes its instance out, so one that unwinds leaves none behind that is not reset.
     static KEPT: RefCell<Vec<Kept>> = const { RefCell::new(Vec::new()) };
 }
+
+/// Only the interpreter for TypeScript of 0.4.0 has these words in its data.
+const OF_THE_FIRST_INTERPRETER: &[u8] = b"this is the interpreter alone: run `assize publish`";
 
 /// All that this process has. So the check of a publish, the loader and `--back` share one translation.
 static LOADED: Mutex<Vec<Weak<Loaded>>> = Mutex::new(Vec::new());
@@ -112,6 +116,7 @@ impl Loaded {
             this: this.clone(),
             hash,
             runtime,
+            compares_wrongly: memchr::memmem::find(&bytes, OF_THE_FIRST_INTERPRETER).is_some(),
             bytes,
             image,
             interpreted,
@@ -216,6 +221,7 @@ impl Code for Loaded {
     fn facts(&self) -> ModuleFacts {
         ModuleFacts {
             hash: self.hash,
+            compares_wrongly: self.compares_wrongly,
             is_compiled: matches!(self.compiled.get(), Some(Some(_)))
                 && !self.has_fallen_back.load(Ordering::Relaxed),
         }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use assize_domain::notation::Mention;
+use assize_domain::notation::entity_in_words;
 use assize_domain::reach::Reach;
 use assize_domain::{Domain, EntityId};
 use assize_node::agreed::Agreed;
@@ -113,7 +113,5 @@ pub(super) fn each_entity(
 
 /// The name by which an operator can look an entity up.
 pub(super) fn name_of(domain: &dyn Domain, entity: EntityId, state: &[u8]) -> String {
-    let Some(notation) = domain.notation() else { return entity.to_string() };
-    let name = notation.name_in(entity, Mention::State(state));
-    harmless(&name.unwrap_or_else(|| notation.entity_to_text(entity))).to_string()
+    harmless(&entity_in_words(domain, entity, state)).to_string()
 }

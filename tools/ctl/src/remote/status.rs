@@ -1,6 +1,6 @@
 //! `assizectl status`: all replicas in a table, as the one that was asked sees them, and what an operator was told.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -164,6 +164,7 @@ fn text(seen: &ClusterStatus, rate: Option<f64>, at: &str) -> String {
 /// A line for each domain in force. Replicas that differ in its version or its runtime get lines of their own.
 fn domains(seen: &ClusterStatus) -> Vec<String> {
     let mut lines: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut warnings = BTreeSet::new();
     for replica in &seen.replicas {
         let all = replica.current().into_iter().flat_map(|status| &status.domains);
         for DomainStatus { name, version, module, .. } in all.filter(|domain| domain.version > 0) {
@@ -173,10 +174,13 @@ fn domains(seen: &ClusterStatus) -> Vec<String> {
                 }
                 None => format!("domain {name}: version {version}"),
             };
+            let warning = module.as_ref().and_then(|module| module.warning.as_ref());
+            warnings.extend(warning.map(|warning| format!("warning: module {name}: {warning}")));
             lines.entry(line).or_default().push(replica.replica.to_string());
         }
     }
-    lines.iter().map(|(line, replicas)| format!("{line} on replica {}", replicas.join(", "))).collect()
+    let lines = lines.iter().map(|(line, replicas)| format!("{line} on replica {}", replicas.join(", ")));
+    lines.chain(warnings).collect()
 }
 
 /// Every replica follows a sweep, so the one that is furthest speaks for all.
