@@ -94,7 +94,7 @@ fn a16_an_import_reports_each_transfer_that_fails_and_a_mended_one_can_be_sent_a
 
     let exchange = "Deal,transfer,debit,credit,amount\nX1,11,2,1,100\nX1,12,3,4,108\n";
     let (ended, rejects) = import(&engine, exchange, &[&each[..], &["--all-by", "Deal"]].concat());
-    assert_eq!((ended.status.code(), rejects.matches("X1").count()), (Some(11), 2), "{}", text(&ended));
+    assert_eq!((ended.status.code(), rejects.matches(",X1,").count()), (Some(11), 2), "{}", text(&ended));
     assert_eq!(balance(&engine, "2"), 55);
 }
 

@@ -69,8 +69,11 @@ impl Shop {
     }
 
     fn count(&self) {
-        let counted =
-            self.submit("stock.csv", "inventory/count").args(["--set", "quantity=500"]).output().unwrap();
+        let counted = self
+            .submit("stock.csv", "inventory/count")
+            .args(["--set", "quantity=500", "--again"])
+            .output()
+            .unwrap();
         assert!(counted.status.success(), "{}", text(&counted));
     }
 
@@ -250,10 +253,9 @@ fn a_file_of_one_invoice_that_was_killed_and_is_repeated_applies_once() {
     ask_until(&engine, "/v1/entities/inventory/sku:1:1", |item| item.json()["state"]["quantity"] == 493);
     child.kill().unwrap();
     child.wait().unwrap();
-    for left in [493, 486] {
-        let ended = invoice().output().unwrap();
-        assert!(ended.status.success(), "{}", text(&ended));
-        assert_eq!(shop.listed()["1"], left, "only after exit code 0 is it a new import");
+    for (options, code, left) in [(&[][..], 0, 493), (&[], 2, 493), (&["--again"], 0, 486)] {
+        let ended = invoice().args(options).output().unwrap();
+        assert_eq!((ended.status.code(), shop.listed()["1"]), (Some(code), left), "{}", text(&ended));
     }
     engine.stop();
 }

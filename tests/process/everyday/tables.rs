@@ -82,6 +82,13 @@ fn u10_no_row_takes_effect_twice_without_again() {
         says(&shop.load(ADJUST, corrected, "", 2), &["may have applied", "--rejects", "--again"]);
     }
     assert_eq!(stock(), json!([13, 14, 21]));
+    let long = |step: usize| {
+        (0..1200)
+            .fold("SKU,Qty\nPAN,-99\n".to_owned(), |all, row| all + &format!("POT,{}\n", row * step % 7 + 1))
+    };
+    shop.load(ADJUST, long(1), "--again", 11);
+    shop.load(ADJUST, long(1).replace("PAN,-99\n", ""), "", 2);
+    shop.load(ADJUST, long(3), "", 11);
 }
 
 #[test]

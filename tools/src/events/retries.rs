@@ -1,6 +1,6 @@
 //! The keys of events that are sent again after a rejection (U11).
 
-/// What the column `assize_retry` says: how often a row's key was rejected, and that key. So a row that is sent from this
+/// What a file of rejects says of a row: how often its key was rejected, and that key. So a row that is sent from that
 /// file and by `--retry-rejected` takes effect once.
 pub(super) fn retry_in(cell: &str) -> Option<(u32, Option<&str>)> {
     let (number, key) = cell.split_once(' ').map_or((cell, None), |(number, key)| (number, Some(key)));

@@ -36,7 +36,8 @@ impl Zone {
 
     fn instant(&self, written: &Written, text: &str) -> Result<Timestamp, String> {
         let candidates = self.rules.to_ambiguous_timestamp(written.local);
-        if let Some(short) = &written.abbreviation {
+        // `CET` is also the name of a zone, which has a summer time.
+        if let Some(short) = written.abbreviation.as_ref().filter(|short| **short != self.name) {
             let mut both = [candidates.earlier(), candidates.later()].into_iter().flatten();
             let found = both.find(|instant| {
                 self.rules.to_offset_info(*instant).abbreviation() == short
@@ -78,7 +79,7 @@ impl Moment {
             }
             (None, Some(zone)) => zone.instant(&written, text).map(Moment::Known),
             (None, None) if let Some(short) = written.abbreviation => Err(format!(
-                "{} has {short}, which several zones use: name one, as in --time-zone America/Los_Angeles",
+                "{} has {short}, which several zones may use: name one, as in --time-zone America/Los_Angeles or CET",
                 shown(text)
             )),
             (None, None) => Ok(Moment::Local(written.local)),

@@ -227,6 +227,7 @@ fn u17_a_time_may_name_its_zone() {
     for (cell, options, utc) in [
         ("2026-03-02 07:45:51 America/Los_Angeles", "", "2026-03-02T15:45:51Z"),
         ("2026-03-02 7:45 AM America/Los_Angeles", "--time-zone=UTC", "2026-03-02T15:45:00Z"),
+        ("2026-06-09 07:19:50 CET", "--time-zone=CET", "2026-06-09T05:19:50Z"),
         ("2026-06-09 07:19:50 PDT", west, "2026-06-09T14:19:50Z"),
         ("2026-11-01 01:30 PDT", west, "2026-11-01T08:30:00Z"),
         ("2026-11-01 01:30 PST", west, "2026-11-01T09:30:00Z"),

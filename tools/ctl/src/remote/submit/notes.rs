@@ -4,7 +4,7 @@
 //! One file has the notes for a cluster and a file's bytes, one for each way to read them. A link that is named after
 //! the path leads to those of the bytes that it had last. Without a place for notes, only `--run` goes on.
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::symlink;
@@ -111,8 +111,14 @@ impl Notes {
             let equal = note.first.iter().zip(&self.first).filter(|(one, other)| one == other);
             return equal.count() * 2 > note.first.len();
         }
-        let sent: HashSet<&u64> = note.first.iter().collect();
-        !sent.is_empty() && hashes(file).any(|hash| note.first.len() == FIRST_EVENTS || sent.contains(&hash))
+        let in_a_row = if note.first.len() == FIRST_EVENTS { EQUAL_IN_A_ROW } else { 1 };
+        let sent: HashSet<&[u64]> = note.first.windows(in_a_row).collect();
+        let mut last = VecDeque::new();
+        hashes(file).any(|hash| {
+            last.push_back(hash);
+            last.drain(..last.len().saturating_sub(in_a_row));
+            sent.contains(&*last.make_contiguous())
+        })
     }
 
     /// Notes a run, durably, before its first event is sent.
@@ -217,4 +223,6 @@ fn warn(folder: &Path, error: &io::Error) {
 }
 
 const FIRST_EVENTS: usize = 1000;
+/// Two long files share single rows by chance.
+const EQUAL_IN_A_ROW: usize = 4;
 const KEPT_FOR: Duration = Duration::from_secs(90 * 24 * 3600);
