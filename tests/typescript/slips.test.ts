@@ -40,6 +40,8 @@ await test("z33_the_build_refuses_an_update_that_cannot_change_its_state", async
         "function (it) { return [...it.list, 1]; }",
         "() => { other.balance = 1n; }",
         "(it) => { [other].forEach((it) => { it.balance = 1n; }); }",
+        "(it) => { Object.assign({}, it, { balance: 1n }); }",
+        "(it) => { credited(it); }",
         "plusOne",
     ];
     const sound = [
@@ -56,6 +58,8 @@ await test("z33_the_build_refuses_an_update_that_cannot_change_its_state", async
         "({ list }) => { list.push(1); }",
         "({ legs: [leg] }) => { if (leg) leg.amount = 1n; }",
         "(it) => { const get = () => { return it; }; get().balance = 1n; }",
+        "(it) => { Object.assign(it, credited(it)); }",
+        "(it) => { credited(it).list.push(1); }",
         "credit",
     ];
     const head = `import { domain, type Id, t, type TxOf, type Value } from "@assize/rules";
@@ -63,6 +67,7 @@ await test("z33_the_build_refuses_an_update_that_cannot_change_its_state", async
         const app = domain("x", { entities: { account: { kind: 1, id: t.u64, state: State } }, events: {}, reasons: ["closed"] });
         declare const tx: TxOf<typeof app>, id: Id<"account">, other: Value<typeof State>;
         function credit(it: Value<typeof State>) { it.balance++; }
+        function credited(it: Value<typeof State>) { return { ...it, balance: it.balance + 1n }; }
         ({ update: (key: string, next: (count: number) => number) => next }).update("no tx", (count) => count + 1);`.split("\n");
     const calls = [...sound, ...idle].map((change) => `tx.update(id, ${change});`);
     writeFileSync(".assize/updates.ts", [...head, ...calls].join("\n") + " const plusOne = (it: typeof other) => it.balance + 1n;");

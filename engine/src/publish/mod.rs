@@ -124,9 +124,11 @@ fn checked(path: &Path) -> Result<(String, Vec<u8>), Failure> {
         .and_then(|opened| opened.take(MODULE_BYTES_MAX as u64 + 1).read_to_end(&mut file))
         .map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
     if file.len() > MODULE_BYTES_MAX {
-        return Err(
-            format!("{shown} is too large: a module has at most {} MiB", MODULE_BYTES_MAX >> 20).into()
-        );
+        return Err(format!(
+            "{shown} is too large: a module has at most {} MiB. Import fewer packages, or only parts of them",
+            MODULE_BYTES_MAX >> 20
+        )
+        .into());
     }
     let candidate =
         Candidate::of(&file, Runtime::Interpreter).map_err(|why| format!("{shown} is refused: {why}"))?;

@@ -117,7 +117,7 @@ fn t3_each_hold_is_released_once_and_never_early_whoever_leads() {
 /// T4
 #[test]
 fn t5_a_broken_timer_raises_an_alarm_and_the_others_go_on() {
-    for (panics, words) in [(true, "the domain panics"), (false, "leaves it due")] {
+    for (panics, words) in [(true, "the rules fail"), (false, "leaves it due")] {
         let site = Site::new(Settings::small());
         site.more_domains.set(true);
         site.format(&["--warden-capacity", "4Ki", "--entity-capacity", "4Ki"]);

@@ -71,6 +71,7 @@ fn u10_no_row_takes_effect_twice_without_again() {
         (day.replace('\n', "\r\n"), ""),
         (day.replace("PAN,2", "PAN,4"), ""),
         (format!("{day}POT,7\n"), ""),
+        (day.replace("Qty\n", "Qty\nWOK,9\n"), ""),
     ] {
         says(&shop.load(ADJUST, table, options, 2), &["--again", "Nothing was sent"]);
     }
@@ -82,6 +83,10 @@ fn u10_no_row_takes_effect_twice_without_again() {
         says(&shop.load(ADJUST, corrected, "", 2), &["may have applied", "--rejects", "--again"]);
     }
     assert_eq!(stock(), json!([13, 14, 21]));
+    shop.write("fixed", next_day.replace("-70", "-2"));
+    shop.ctl(&format!("{ADJUST} fixed"), 2);
+    shop.load(ADJUST, "SKU,Qty\nPOT,100\nPAN,five\n", "--skip-bad", 11);
+    shop.load(ADJUST, "SKU,Qty\nPOT,100\nPAN,5\n", "--skip-bad", 2);
     let long = |step: usize| {
         (0..1200)
             .fold("SKU,Qty\nPAN,-99\n".to_owned(), |all, row| all + &format!("POT,{}\n", row * step % 7 + 1))

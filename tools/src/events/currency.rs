@@ -10,6 +10,7 @@ use super::exact::Factor;
 use super::header::Header;
 use super::money::is_symbol;
 use super::rows::Row;
+use super::run_keys::quoted;
 use super::table_flags::{Scale, TableFlags};
 use crate::shown::shown;
 
@@ -20,6 +21,8 @@ pub(super) const CURRENCY: &str = "currency";
 pub(super) struct Currencies {
     /// The amount's column.
     amount: String,
+    /// `--text` names it, so its factor holds for any currency.
+    is_text: bool,
     /// None if the factor follows the currency.
     factor: Option<Factor>,
     /// Another column that names each row's.
@@ -29,7 +32,7 @@ pub(super) struct Currencies {
     first: OnceCell<String>,
     /// As the last row has written it; empty if it has none.
     last: RefCell<String>,
-    /// The fixed factor gives the smallest units of some row's currency.
+    /// The fixed factor is that of cents, or gives the smallest units of some row's currency.
     has_fitting: Cell<bool>,
 }
 
@@ -58,6 +61,7 @@ impl Currencies {
         });
         let currencies = Currencies {
             amount: amount.name.clone(),
+            is_text: amount.is_text,
             factor,
             may_differ: factor.is_none() || is_used,
             column,
@@ -66,7 +70,8 @@ impl Currencies {
             has_fitting: Cell::new(false),
         };
         let mut first_rows = header.below().iter().filter_map(|row| currencies.in_column(row));
-        currencies.has_fitting.set(factor.is_some() && first_rows.any(|word| units_in(word) == factor));
+        let is_fitting = |word: &str| factor.is_some() && units_in(word) == factor;
+        currencies.has_fitting.set(is_fitting("EUR") || first_rows.any(is_fitting));
         Ok(currencies)
     }
 
@@ -90,18 +95,22 @@ impl Currencies {
         }
         last.push_str(word);
         let first = self.first.get_or_init(|| word.to_owned());
-        if self.may_differ || first.eq_ignore_ascii_case(word) {
+        if self.may_differ || first == word || coded(first).is_some_and(|first| Some(first) == coded(word)) {
             return Ok(());
         }
-        let of_another = self.column.iter().map(|column| {
-            format!(". If the column {0} is not about this amount, give --text {0}", shown(&column.name))
-        });
+        let advice = match &self.column {
+            Some(Column { name, .. }) => format!(
+                "Use that column in --set, or pass over such rows with --skip {}. If it is not about this amount, give \
+                 --text {}",
+                quoted(format!("{name}={word}")),
+                shown(name)
+            ),
+            None => "Give each currency a file of its own".to_owned(),
+        };
         Err(format!(
-            "{} is another currency than that of the earlier amounts, {}. --skip-bad --rejects FILE puts such rows into \
-             a file of their own{}",
+            "{} is another currency than that of the earlier amounts, {}. {advice}",
             shown(word),
-            shown(first),
-            of_another.collect::<String>()
+            shown(first)
         ))
     }
 
@@ -113,16 +122,16 @@ impl Currencies {
                 format!("{} is no code such as EUR, so --scale cannot find its smallest unit", shown(&last))
             });
         };
-        let Some(column) = self.column.as_ref().filter(|_| factor != Factor::ONE) else { return Ok(factor) };
-        match units_in(&last) {
+        let column = self.column.as_ref().map_or(&self.amount, |column| &column.name);
+        match units_in(&last).filter(|_| factor != Factor::ONE && !self.is_text) {
             Some(units) if units == factor => self.has_fitting.set(true),
             Some(units) if self.has_fitting.get() => {
                 return Err(format!(
-                    "the factor for {last} is {units}, and for other rows {factor}: give --scale '{}={{{}}}'. If one \
-                     factor is meant for all, give --text {}",
+                    "the factor for {last} is {units}, and not {factor}: give --scale '{}={{{}}}'. If {factor} \
+                     is meant, give --text {}",
                     self.amount,
-                    column.name,
-                    shown(&column.name)
+                    column,
+                    shown(column)
                 ));
             }
             _ => {}
@@ -147,7 +156,11 @@ impl Currencies {
 }
 
 fn coded(word: &str) -> Option<Currency> {
-    Currency::from_code(&word.to_ascii_uppercase())
+    match word {
+        "€" => Some(Currency::EUR),
+        "US$" => Some(Currency::USD),
+        _ => Currency::from_code(&word.to_ascii_uppercase()),
+    }
 }
 
 /// How many of its smallest units a currency has.

@@ -13,7 +13,7 @@ use super::kinds::{Kind, Target};
 use super::names::doubt;
 use super::rows::{CellType, Row};
 use super::table_flags::{Part, Setting, TableFlags};
-use super::times::{Moment, as_local};
+use super::times::{DateOrder, Moment, as_local};
 use crate::shown::shown;
 
 /// A setting whose columns were found.
@@ -346,7 +346,11 @@ fn time(pieces: &[Piece], row: &Row, flags: &TableFlags) -> Result<Value, String
     if text.trim().is_empty() {
         return Ok(Value::Null);
     }
-    if flags.time_zone.is_none() && !is_of_a_sheet && moment::from_lenient_text(&text).is_some() {
+    if flags.time_zone.is_none()
+        && flags.dates != Some(DateOrder::Unix)
+        && !is_of_a_sheet
+        && moment::from_lenient_text(&text).is_some()
+    {
         return Ok(text.into());
     }
     Ok(match Moment::of(text.trim(), flags)? {

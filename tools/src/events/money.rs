@@ -170,7 +170,7 @@ fn is_currency(word: &str) -> bool {
     let country = word.strip_suffix(is_symbol);
     country.is_some_and(|country| {
         country.len() <= 3 && country.bytes().all(|letter| letter.is_ascii_uppercase())
-    }) || CURRENCIES.split(' ').any(|known| known == word.trim_end_matches('.'))
+    }) || CURRENCIES.split(' ').any(|known| known.eq_ignore_ascii_case(word.trim_end_matches('.')))
 }
 
 pub(super) fn is_symbol(c: char) -> bool {

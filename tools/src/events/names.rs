@@ -61,6 +61,11 @@ pub(super) fn is_error(cell: &str) -> bool {
         || is_one_of(word, &NOT_AVAILABLE)
 }
 
+/// Whether a cell is nothing but a word such as `Total`.
+pub(super) fn is_word_for_total(cell: &str) -> bool {
+    is_one_of(cell, &TOTALS)
+}
+
 /// A spreadsheet calls a subtotal `Leeds Total` or `Total Leeds`. `Total Gas & Power` and `Dim Sum` are names.
 fn is_total(cell: &str) -> bool {
     let Some((first, rest)) = cell.split_once(' ') else { return is_one_of(cell, &TOTALS) };

@@ -28,6 +28,10 @@ pub(super) struct Plan<'a> {
     pub(super) currencies: Vec<[usize; 2]>,
     /// The column of `--order-by`.
     pub(super) order: Option<usize>,
+    /// How many columns a file of rejects has before the table's own.
+    pub(super) added: usize,
+    /// Those of `--text`.
+    pub(super) texts: Vec<usize>,
     /// Each column of `--skip`, with its text in lower case.
     skipped: Vec<(usize, String)>,
 }
@@ -69,6 +73,8 @@ impl<'a> Plan<'a> {
             currencies: (0..of_event.len()).filter_map(|at| with_currency(at, &of_event, file)).collect(),
             order: flags.order_by.as_ref().map(|by| header.place(&by.column)).transpose()?,
             skipped: skipped.collect::<Result<_, String>>()?,
+            added: header.added(),
+            texts: flags.text.iter().map(|column| header.place(column)).collect::<Result<_, _>>()?,
             of_event,
             of_row,
         })
@@ -118,12 +124,8 @@ fn check_columns(header: &Header, flags: &TableFlags, members: &[Member<'_>]) ->
     let scaled = flags.scale.iter().map(|(column, _)| (column, false));
     for (column, is_text) in scaled.chain(flags.text.iter().map(|column| (column, true))) {
         let place = header.place(column)?;
-        let names_a_transaction = is_text && is_gathering(header, flags, column);
-        if !is_used(place) && !names_a_transaction {
-            return Err(format!(
-                "--scale or --text names the column {}, and no --set uses it",
-                shown(column)
-            ));
+        if !is_used(place) && !is_text {
+            return Err(format!("--scale names the column {}, and no --set uses it", shown(column)));
         }
         if named.contains(&(place, is_text)) {
             return Err(format!("--scale or --text names the column {} twice", shown(column)));

@@ -81,6 +81,8 @@ impl Rejects {
         let unreadable = |(_, why): Mistake| io::Error::other(why);
         let (mut table, mut out) = (file.table().map_err(unreadable)?, BufWriter::new(&self.new));
         let separator = table.separator();
+        // A row that has its own id may get a new one, and the old key would refuse that.
+        let needs_keys = !file.has_safe_repeats();
         let added = if table.has_row_ids() { ADDED.len() } else { ADDED.len() - 1 };
         let place = |name: &str| table.head[0].cells().position(|cell| cell == name);
         let old = ADDED.map(place);
@@ -103,7 +105,7 @@ impl Rejects {
         while let Some(row) = table.pass_row().map_err(unreadable)? {
             let Some(line) = bad.get(row.line) else { continue };
             let (before, old_key) = old_retry.and_then(|at| retry_in(row.cell(at))).unwrap_or_default();
-            let key = line.key.as_deref().or(old_key).unwrap_or_default();
+            let key = line.key.as_deref().or(old_key).filter(|_| needs_keys).unwrap_or_default();
             let retry = format!("{} {key}", line.retry.max(before));
             let problem = format!("line {}: {}", row.line, line.why);
             write([&problem, retry.trim_end(), &ids::to_cell(&row.ids)], row, false)?;

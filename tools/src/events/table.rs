@@ -15,9 +15,11 @@ use super::header::{Header, Naming};
 use super::ids::{self, RowId};
 use super::kinds;
 use super::member::{KEY, Member};
+use super::names;
 use super::order::{self, Stop};
 use super::plan::Plan;
 use super::rows::{CellType, Row, Rows};
+use super::run_keys::quoted;
 use super::shape::Shape;
 use super::table_flags::{Hidden, RowEvent};
 use super::tally::Tally;
@@ -349,11 +351,31 @@ impl<'a> Table<'a> {
         Ok(())
     }
 
+    /// A row of totals lacks its date or its number, and has its word in a column that no event uses.
+    fn check_is_no_total(&self) -> Result<(), String> {
+        let Table { row, shape, .. } = self;
+        let added = self.plan.added;
+        if !(added..row.len().min(added + 2)).any(|at| row.cell(at).is_empty()) {
+            return Ok(());
+        }
+        let is_label = |at: &usize| !shape.used.contains(at) && names::is_word_for_total(row.cell(*at));
+        let Some(at) = (added..row.len()).find(is_label).filter(|at| !self.plan.texts.contains(at)) else {
+            return Ok(());
+        };
+        let column = shape.header.cell(at);
+        let skip = quoted(format!("{column}={}", row.cell(at)));
+        Err(format!(
+            "this looks like a row of totals: --skip {skip} passes over it, and --text {} sends it",
+            shown(column)
+        ))
+    }
+
     fn fill_rest(&mut self) -> Result<(), String> {
         self.check_shape()?;
         if let Some(place) = self.decoded.iter().find(|place| is_undecoded(self.row.raw(**place))) {
             return Err(undecoded(self.shape.header.cell(*place), self.row.cell(*place)));
         }
+        self.check_is_no_total()?;
         if let Some(place) = self.plan.order {
             if self.row.typed(place).of_type == CellType::Uncomputed {
                 return Err(uncomputed(self.shape.header.cell(place)));
@@ -510,11 +532,7 @@ mod tests {
             (b"SKU,Qty\n1,\n", &[], "2: delta: the column \"Qty\" is empty"),
             (b"SKU,Qty,W\n1,1,a:b\n", &["--set", "to=sku:{W}:{SKU}"], "2: to: \"a:b\" has a colon"),
             (b"SKU,Qty\n1,1\n", &["--set", "delta=1"], "1: the member \"delta\" is set twice"),
-            (
-                b"SKU,Qty,Kg\n1,1,1\n",
-                &["--scale", "Kg=1000"],
-                "1: --scale or --text names the column \"Kg\", and no",
-            ),
+            (b"SKU,Qty,Kg\n1,1,1\n", &["--scale", "Kg=1000"], "1: --scale names the column \"Kg\", and no"),
         ] {
             let said = sales(bytes, options);
             assert!(said.starts_with(begins), "{said}");

@@ -18,6 +18,8 @@ pub enum DateOrder {
     Mdy,
     /// 01/02/26 is 26 February 2001
     Ymd,
+    /// 1767225600 is so many seconds behind the start of 1970
+    Unix,
 }
 
 /// The time zone of a table.
@@ -72,6 +74,13 @@ pub(super) enum Moment {
 impl Moment {
     /// Nothing is guessed: a date that may be two days is refused, unless `--dates` decides.
     pub(super) fn of(text: &str, flags: &TableFlags) -> Result<Moment, String> {
+        if flags.dates == Some(DateOrder::Unix) {
+            let known =
+                text.parse::<u32>().ok().and_then(|seconds| Timestamp::from_second(seconds.into()).ok());
+            return known
+                .map(Moment::Known)
+                .ok_or_else(|| format!("{} is no number of seconds", shown(text)));
+        }
         let written = Written::of(text, flags.dates)?;
         match (written.offset, written.zone.as_ref().or(flags.time_zone.as_ref())) {
             (Some(offset), _) => {
@@ -236,7 +245,7 @@ fn in_order([first, second, third]: [&str; 3], cell: &str, order: Option<DateOrd
         Some(DateOrder::Dmy) => day_first,
         Some(DateOrder::Mdy) => month_first,
         Some(DateOrder::Ymd) => day_of(first, second, third),
-        None => match (day_first, month_first) {
+        None | Some(DateOrder::Unix) => match (day_first, month_first) {
             (Some(one), Some(other)) if one != other => {
                 return Err(format!(
                     "{} may be {one} or {other}: give --dates dmy or --dates mdy",
@@ -268,8 +277,8 @@ fn month_named(word: &str) -> Option<usize> {
 
 fn no_time(cell: &str) -> String {
     format!(
-        "{} is not a time such as 2026-12-31, 31/12/2026 or 31 Dec 2026 08:30 +01:00. If the row is no event, pass over \
-         it with --skip COLUMN=TEXT",
+        "{} is not a time such as 2026-12-31, 31/12/2026 or 31 Dec 2026 08:30 +01:00. For seconds since 1970 give \
+         --dates unix. If the row is no event, pass over it with --skip COLUMN=TEXT",
         shown(cell)
     )
 }

@@ -19,6 +19,8 @@ const OPTIONS: ts.CompilerOptions = {
 /** These methods of an array leave it as it is. */
 const COPYING = new Set(["concat", "filter", "slice", "toReversed", "toSorted", "toSpliced", "with"]);
 
+const DEPTH_MAX = 3;
+
 /** Parsing takes most of the time, so a file that is unchanged at the next save keeps its tree. */
 const parsed = new Map<string, ts.SourceFile>();
 
@@ -74,6 +76,10 @@ function changeOf({ expression, arguments: [, given] }: ts.CallExpression, check
     if (!method || resolve(method.getSourceFile().fileName) !== TX) {
         return undefined;
     }
+    return functionOf(given, checker);
+}
+
+function functionOf(given: ts.Node, checker: ts.TypeChecker): Change | undefined {
     const [signature, ...others] = checker.getTypeAtLocation(given).getCallSignatures();
     const found = others.length === 0 ? signature?.declaration : undefined;
     return found && (ts.isArrowFunction(found) || ts.isFunctionExpression(found) || ts.isFunctionDeclaration(found)) && found.body
@@ -89,6 +95,8 @@ class StateUses {
     constructor(
         private readonly change: Change,
         private readonly checker: ts.TypeChecker,
+        /** How many calls lie between the function of `update` and this one. */
+        private readonly depth = 0,
     ) {}
 
     mistake(): { at: ts.Node; why: string } | undefined {
@@ -134,6 +142,9 @@ class StateUses {
             }
             return isAssigned(parent) || this.mayChangeThrough(parent);
         }
+        if (ts.isCallExpression(parent) && parent.expression !== value) {
+            return this.mayChangeIn(parent, parent.arguments.findIndex((argument) => argument === value));
+        }
         if (ts.isVariableDeclaration(parent) && parent.initializer === value) {
             return this.mayChangeBy(parent.name, false);
         }
@@ -145,6 +156,22 @@ class StateUses {
         }
         const returnedBy = ts.isReturnStatement(parent) ? ts.findAncestor(parent, ts.isFunctionLike) : parent;
         return returnedBy !== this.change && !ts.isExpressionStatement(parent);
+    }
+
+    /** The same for an argument of a call. The result may hold it, too. */
+    private mayChangeIn(call: ts.CallExpression, place: number): boolean {
+        if (call.expression.getText() === "Object.assign") {
+            return place === 0 || this.mayChangeThrough(call);
+        }
+        // A method or a parameter may be another function when it runs.
+        const declared = this.checker.getSymbolAtLocation(call.expression)?.valueDeclaration;
+        const isFixed = ts.isIdentifier(call.expression) && !(declared && (ts.isParameter(declared) || ts.isBindingElement(declared)));
+        const called = isFixed && this.depth < DEPTH_MAX ? functionOf(call.expression, this.checker) : undefined;
+        const parameter = called?.parameters[place];
+        if (!called || !parameter || called.parameters.some((it) => it.dotDotDotToken ?? it.name.getText() === "this")) {
+            return true;
+        }
+        return new StateUses(called, this.checker, this.depth + 1).mayChangeBy(parameter.name, false) || this.mayChangeThrough(call);
     }
 
     /** An id is typed as an object, and is a string. */

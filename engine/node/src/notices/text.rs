@@ -94,7 +94,7 @@ fn of_failure_domains(distinct: u8, copies: u8, sharing: &[ReplicaId]) -> String
 
 fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String {
     let why: &str = if *panicked {
-        "the domain panics when it is asked for it"
+        "the rules fail when they are asked for it"
     } else {
         "its event fails, or leaves it due"
     };

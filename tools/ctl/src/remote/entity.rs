@@ -77,7 +77,7 @@ pub(crate) fn list(
             printer.answer(entity, || {
                 let state =
                     if entity.state.is_null() { entity.state_bytes.clone() } else { shown(&entity.state) };
-                format!("{}  {state}", on_one_line(&entity.entity))
+                format!("{}  {state}", on_one_line(&called(&entity.entity, &entity.state)))
             })?;
         }
         next = page.next.map(|from| format!("{first}&from={}", in_path(&from)));
@@ -184,8 +184,16 @@ fn row(entity: &EntityAnswer, columns: &[String]) -> String {
     csv_row([&entity.entity].into_iter().chain(&cells).map(String::as_str), ',')
 }
 
+/// People get the id that the state has in place of its hash.
+fn called(entity: &str, state: &Value) -> String {
+    match entity.split_once(":~").zip(state["id"].as_str()) {
+        Some(((kind, _), id)) if !kind.contains(':') => format!("{kind}:{id}"),
+        _ => entity.to_owned(),
+    }
+}
+
 fn text(EntityAnswer { domain, entity, slot, state, state_bytes, .. }: &EntityAnswer) -> String {
-    let head = format!("{domain} {}, after slot {slot}", on_one_line(entity));
+    let head = format!("{domain} {}, after slot {slot}", on_one_line(&called(entity, state)));
     match state.as_object() {
         Some(members) => {
             let widest = members.keys().map(String::len).max().unwrap_or_default();

@@ -227,6 +227,7 @@ fn u17_a_time_may_name_its_zone() {
     for (cell, options, utc) in [
         ("2026-03-02 07:45:51 America/Los_Angeles", "", "2026-03-02T15:45:51Z"),
         ("2026-03-02 7:45 AM America/Los_Angeles", "--time-zone=UTC", "2026-03-02T15:45:00Z"),
+        ("1767225600", "--dates=unix", "2026-01-01T00:00:00Z"),
         ("2026-06-09 07:19:50 CET", "--time-zone=CET", "2026-06-09T05:19:50Z"),
         ("2026-06-09 07:19:50 PDT", west, "2026-06-09T14:19:50Z"),
         ("2026-11-01 01:30 PDT", west, "2026-11-01T08:30:00Z"),
@@ -237,6 +238,16 @@ fn u17_a_time_may_name_its_zone() {
     is_refused(&read("at", "2026-03-02 07:45 PST", ""), &["--time-zone"]);
     is_refused(&read("at", "2026-06-09 07:19 PST", west), &["has not at that time"]);
     is_refused(&read("at", "2026-03-08 02:30 PST", west), &["has not at that time"]);
+}
+
+#[test]
+fn a_row_of_totals_is_no_payment() {
+    let table = "Date,Text,Sum\n2026-01-01,Total,1\n,Total,1\nTotal:,,1\n";
+    let read = rows(table, "--set=delta={Sum}");
+    assert!(read[0].is_ok());
+    is_refused(&read[1], &["row of totals", "--skip Text=Total"]);
+    is_refused(&read[2], &["--skip Date=Total:"]);
+    assert_eq!(column(table, "--set=delta={Sum};--text=Text;--text=Date", "delta"), json!(["1", "1", "1"]));
 }
 
 #[test]

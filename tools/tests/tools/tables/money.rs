@@ -55,6 +55,10 @@ fn u37_the_factor_can_follow_the_currency() {
     is_refused(&with_one[0], &["JPY", "--scale 'Sum={Currency}'"]);
     is_refused(&with_one[2], &["KWD", "--scale 'Sum={Currency}'"]);
     assert_eq!(paid(wallets, "--decimal=point;--scale=Sum=1e6;--set=note={Currency}")[0], "1500000000 JPY");
+    for table in ["Sum,Currency\n500,JPY\n", "Sum\n500 jpy\n"] {
+        is_refused(&payments(table, "--scale=Sum=100")[0], &["is 1, and not 100"]);
+        assert_eq!(paid(table, "--scale=Sum=100;--text=Sum"), ["50000 JPY"]);
+    }
     is_refused(&payments("Sum,Currency\n1,\n", "--scale=Sum={Currency}")[0], &["no code"]);
 }
 

@@ -322,8 +322,8 @@ const AFTER_A_FAILURE: &str = "a repeat of this command applies nothing twice. -
     another try, and --rejects FILE writes their rows down for a correction";
 const HAS_ORIGIN: &str = "it has an \"origin\", so it comes from `backup events`. Sent again, it gets today's time, and \
     its outcome may change. Nothing was sent. Undo events with `restore --without`, or give --resend";
-const NOTHING_TO_RETRY: &str = "--retry-rejected finds no run of this file and these options that applied only a part. \
-    Name the run with --run, or leave the option out to send everything";
+const NOTHING_TO_RETRY: &str = "--retry-rejected finds no run of this file and these options. If you have corrected \
+    the file, send only the corrected rows, with --again. Otherwise name the run with --run";
 
 /// So few events are answered before a second kind of connection, or keys of one shard, would pay.
 const BY_HTTP_MAX: u64 = 1000;

@@ -2,7 +2,8 @@
 //! and whoever corrects a cell sends the other rows along.
 //!
 //! One file has the notes for a cluster and a file's bytes, one for each way to read them. A link that is named after
-//! the path leads to those of the bytes that it had last. Without a place for notes, only `--run` goes on.
+//! the path leads to those of the bytes that it had last, and another one to the newest.
+//! Without a place for notes, only `--run` goes on.
 
 use std::collections::{HashSet, VecDeque};
 use std::fs::{self, File, TryLockError};
@@ -37,6 +38,7 @@ pub(super) struct Note {
 pub(super) struct Notes {
     path: PathBuf,
     link: PathBuf,
+    newest: PathBuf,
     _lock: File,
     reading: String,
     first: Vec<u64>,
@@ -72,6 +74,7 @@ impl Notes {
         let own = own.pop().or_else(|| left_by_0_4(folder, cluster, &reading));
         Ok(Notes {
             link: named(&std::path::absolute(&file.name)?.to_string_lossy()),
+            newest: named(""),
             path,
             _lock: lock,
             reading,
@@ -90,8 +93,12 @@ impl Notes {
     /// Refuses a file whose events an earlier run has probably sent: from this path, or with other options.
     pub(super) fn check_is_new(&self, file: &EventFile) -> Result<(), Ended> {
         let of_path = read(&self.link).unwrap_or_default();
-        let mut earlier = self.others.iter().chain(&of_path).filter(|note| note.reading != self.reading);
-        let Some(note) = earlier.find(|note| self.repeats(note, file)) else { return Ok(()) };
+        let newest = read(&self.newest).unwrap_or_default();
+        let changed = self.others.iter().chain(&of_path).find(|note| self.repeats(note, file));
+        // A corrected file may have been saved under another name.
+        let is_copy =
+            |note: &&Note| !note.is_done && self.in_their_order(note) * 2 >= note.first.len().max(1);
+        let Some(note) = changed.or_else(|| newest.iter().find(is_copy)) else { return Ok(()) };
         let how = match note.is_done {
             true => "has applied most of these events. Send only those that are new",
             false => {
@@ -100,7 +107,7 @@ impl Notes {
             }
         };
         Err(Ended::Usage(format!(
-            "{} or its options have changed, and {} {how}. To send all as new events, give --again. Nothing was sent",
+            "{} repeats an earlier import with changes, and {} {how}. To send all as new events, give --again. Nothing was sent",
             file.name, note.run
         )))
     }
@@ -108,8 +115,7 @@ impl Notes {
     /// The next day's file may have some equal rows by chance. But after a failure, a corrected one is more likely.
     fn repeats(&self, note: &Note, file: &EventFile) -> bool {
         if note.is_done {
-            let equal = note.first.iter().zip(&self.first).filter(|(one, other)| one == other);
-            return equal.count() * 2 > note.first.len();
+            return self.in_their_order(note) * 2 > note.first.len();
         }
         let in_a_row = if note.first.len() == FIRST_EVENTS { EQUAL_IN_A_ROW } else { 1 };
         let sent: HashSet<&[u64]> = note.first.windows(in_a_row).collect();
@@ -119,6 +125,16 @@ impl Notes {
             last.drain(..last.len().saturating_sub(in_a_row));
             sent.contains(&*last.make_contiguous())
         })
+    }
+
+    /// How many of an earlier run's events this file has in the same places, or all moved by the same number.
+    fn in_their_order(&self, note: &Note) -> usize {
+        let equal =
+            |one: &[u64], other: &[u64]| one.iter().zip(other).filter(|(one, other)| one == other).count();
+        let down = (1..self.first.len()).map(|moved| equal(&note.first, &self.first[moved..]));
+        let up = (1..note.first.len()).map(|moved| equal(&note.first[moved..], &self.first));
+        // Among so many ways to move them, a single one is equal by chance.
+        down.chain(up).filter(|count| *count > 1).fold(equal(&note.first, &self.first), usize::max)
     }
 
     /// Notes a run, durably, before its first event is sent.
@@ -162,9 +178,11 @@ impl Notes {
             new.write_all(&serde_json::to_vec(&Vec::from_iter(self.others.iter().chain(&self.own)))?)?;
             new.as_file().sync_all()?;
             new.persist(&self.path)?;
-            // There may be none yet.
-            drop(fs::remove_file(&self.link));
-            symlink(&self.path, &self.link)?;
+            for link in [&self.link, &self.newest] {
+                // A command for another file may do the same just now.
+                let new = tempfile::Builder::new().make_in(self.folder(), |new| symlink(&self.path, new))?;
+                new.persist(link)?;
+            }
             File::open(self.folder())?.sync_all()
         };
         if let Err(error) = write() {

@@ -64,9 +64,11 @@ pub(super) fn triage<'a>(
         ));
     }
     if command.repeated == Some(Repeated::Sum) && !sums.is_empty() {
-        (file.sums, *encoder) = (sums, Encoder::new(domains));
+        file.sums = sums;
     }
     if bad.count() + file.sums.len() > 0 {
+        // A survey takes its samples from the events that the encoder has not seen.
+        *encoder = Encoder::new(domains);
         survey = Survey::of(file, domains, encoder)?;
     }
     if survey.count == 0 {
