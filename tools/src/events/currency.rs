@@ -14,8 +14,11 @@ use super::run_keys::quoted;
 use super::table_flags::{Scale, TableFlags};
 use crate::shown::shown;
 
-/// The member of an event that names the currency of the amounts beside it, and the title of such a column.
+/// The member of an event that names the currency of the amounts beside it.
 pub(super) const CURRENCY: &str = "currency";
+
+/// Of a column that names each row's currency.
+const TITLES: [&str; 6] = [CURRENCY, "currency code", "ccy", "währung", "devise", "moneda"];
 
 /// Those of one member, during one pass.
 pub(super) struct Currencies {
@@ -48,8 +51,8 @@ impl Currencies {
         let (factor, column) = match scale {
             Some((_, Scale::OfCurrency(column))) => (None, Some(Column::of(column, header, flags)?)),
             _ => {
-                let title =
-                    header.place(CURRENCY).ok().filter(|_| is_in_event).map(|at| header.row().cell(at));
+                let place = TITLES.iter().find_map(|title| header.place(title).ok());
+                let title = place.filter(|_| is_in_event).map(|at| header.row().cell(at));
                 let titled = title.and_then(|title| Column::of(title, header, flags).ok());
                 (Some(amount.scale.unwrap_or(Factor::ONE)), titled)
             }
@@ -144,11 +147,7 @@ impl Currencies {
         let last = self.last.borrow();
         match of_event.as_str() {
             Some(said) if !last.is_empty() && !may_be(&last, said) => return Err(both(&last, said)),
-            None if of_event.is_null()
-                && let Some(currency) = coded(&last) =>
-            {
-                *of_event = currency.code().into()
-            }
+            None if of_event.is_null() && !last.is_empty() => *of_event = code_of(&last)?.into(),
             _ => {}
         }
         Ok(())
@@ -160,6 +159,19 @@ fn coded(word: &str) -> Option<Currency> {
         "€" => Some(Currency::EUR),
         "US$" => Some(Currency::USD),
         _ => Currency::from_code(&word.to_ascii_uppercase()),
+    }
+}
+
+/// A pound that is not the British one has to be named, or the domain finds that the account has another currency.
+fn code_of(word: &str) -> Result<String, String> {
+    match (coded(word), word) {
+        (Some(currency), _) => Ok(currency.code().to_owned()),
+        (None, "£") => Ok(Currency::GBP.code().to_owned()),
+        // A code that ISO 4217 lacks, such as BTC.
+        _ if word.len() >= 3 && word.bytes().all(|letter| letter.is_ascii_uppercase()) => Ok(word.to_owned()),
+        _ => {
+            Err(format!("{} names no single currency: give its code, as in --set currency=USD", shown(word)))
+        }
     }
 }
 

@@ -62,8 +62,11 @@ impl RowId {
             // UTF-8 never has these bytes.
             hasher.update(&[0xff]);
             match cell.of_type {
-                // `--decimal` decides how a sheet's number is written.
-                CellType::Number => hasher.update(cell.text.replace(',', ".").as_bytes()),
+                // `--decimal` decides how a sheet's number is written. The words of its format do not count.
+                CellType::Number => {
+                    let number = cell.text.split(' ').next().unwrap_or_default();
+                    hasher.update(number.replace(',', ".").as_bytes())
+                }
                 _ => hasher.update(cell.text.as_bytes()),
             };
         }

@@ -156,7 +156,7 @@ fn clearer<'a>(known: Option<&'a str>, word: &'a str) -> Option<&'a str> {
     }
 }
 
-fn is_debit(word: &str) -> Option<bool> {
+pub(super) fn is_debit(word: &str) -> Option<bool> {
     let is_one_of =
         |words: &[&str]| words.iter().any(|it| it.eq_ignore_ascii_case(word.trim_end_matches('.')));
     if is_one_of(&["DR", "DBIT", "debit"]) {
@@ -165,7 +165,7 @@ fn is_debit(word: &str) -> Option<bool> {
     is_one_of(&["CR", "CRDT", "credit"]).then_some(false)
 }
 
-fn is_currency(word: &str) -> bool {
+pub(super) fn is_currency(word: &str) -> bool {
     // As in `US$` and `R$`.
     let country = word.strip_suffix(is_symbol);
     country.is_some_and(|country| {

@@ -39,8 +39,8 @@ impl Writer {
         }
     }
 
-    /// The next cell, row by row.
-    pub(super) fn push(&mut self, at: Position, cell: &Data) -> Result<(), String> {
+    /// The next cell, row by row. `words` are what its format adds to a number.
+    pub(super) fn push(&mut self, at: Position, cell: &Data, words: &str) -> Result<(), String> {
         let (of_type, text) = match cell {
             Data::Empty => return Ok(()),
             Data::String(text) if text.is_empty() => return Ok(()),
@@ -68,7 +68,7 @@ impl Writer {
             Data::Bool(_) => (CellType::Flag, cell.to_string()),
             Data::Error(_) => (CellType::Error, cell.to_string()),
         };
-        self.push_typed(at, of_type, &text)
+        self.push_typed(at, of_type, &(text + words))
     }
 
     /// The same for a formula without a result. In a file of rejects it reads as an error.

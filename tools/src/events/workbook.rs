@@ -6,6 +6,7 @@ use calamine::{Data, Reader, SheetType, SheetVisible, Sheets, Xls, XlsError, Xls
 use encoding_rs::UTF_8;
 
 use super::cells::Decimal;
+use super::formats::Formats;
 use super::header::Header;
 use super::layout::Layout;
 use super::sheet::Writer;
@@ -142,13 +143,15 @@ fn text_of(
     let has_stale_results = layout.has_stale_results;
     let mut table = Writer::new(layout, decimal);
     if let Sheets::Xlsx(book) = book {
+        let formats = Formats::of(book, sheet).map_err(|error| damaged(&error))?;
+        let formats = formats.ok_or("it has more than 16 million amounts: save it as CSV")?;
         let mut cells = book.worksheet_cells_reader(sheet).map_err(|error| damaged(&error))?;
         while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(|error| damaged(&error))? {
             let value = Data::from(cell.value);
             let has_no_result = value == Data::Empty || has_stale_results && value == Data::Float(0.0);
             match cell.formula.is_some() && has_no_result {
                 true => table.push_uncomputed(cell.pos)?,
-                false => table.push(cell.pos, &value)?,
+                false => table.push(cell.pos, &value, formats.words_at(cell.pos))?,
             }
         }
         return table.finish();
@@ -162,7 +165,7 @@ fn text_of(
         }
         match uncomputed.next_if_eq(&at) {
             Some(_) if *cell == "" => table.push_uncomputed(at)?,
-            _ => table.push(at, cell)?,
+            _ => table.push(at, cell, "")?,
         }
     }
     uncomputed.try_for_each(|at| table.push_uncomputed(at))?;

@@ -2,6 +2,16 @@
 
 use std::io::{Cursor, Write};
 
+/// Those of the styles from 3 on. Style 2 is the built-in format for accounting.
+const FORMATS: [&str; 6] = [
+    r#"""0.00" Dr""#,
+    r#"0.00\ \C\r"#,
+    r#"0.00" Dr";0.00" Cr""#,
+    r#"#,##0.00\ [$€-407];[Red]\-#,##0.00\ [$€-407]"#,
+    r#"_-"£"* #,##0.00_-;\-"£"* #,##0.00_-"#,
+    r#"0" kg"_€"#,
+];
+
 /// An xlsx with these sheets, each a name and its XML. `more` stands at the end of the workbook's own part.
 pub(super) fn xlsx(sheets: &[(&str, String)], more: &str) -> Vec<u8> {
     let link = |id: &str, kind: &str, to: &str| {
@@ -16,20 +26,25 @@ pub(super) fn xlsx(sheets: &[(&str, String)], more: &str) -> Vec<u8> {
         links += &link(&format!("s{at}"), "worksheet", &format!("worksheets/{at}.xml"));
         parts.push((format!("xl/worksheets/{at}.xml"), xml.clone()));
     }
-    let styles = r#"<styleSheet><cellXfs><xf numFmtId="0"/><xf numFmtId="22"/></cellXfs></styleSheet>"#;
+    let own = || (164..).zip(FORMATS.map(|code| code.replace('"', "&quot;")));
+    let codes: String =
+        own().map(|(id, code)| format!(r#"<numFmt numFmtId="{id}" formatCode="{code}"/>"#)).collect();
+    let ids = [0, 22, 44].into_iter().chain(own().map(|(id, _)| id));
+    let styles: String = ids.map(|id| format!(r#"<xf numFmtId="{id}"/>"#)).collect();
+    let styles = format!("<styleSheet><numFmts>{codes}</numFmts><cellXfs>{styles}</cellXfs></styleSheet>");
     let book = link("w", "officeDocument", "xl/workbook.xml");
     parts.extend([
         ("_rels/.rels".to_owned(), format!("<Relationships>{book}</Relationships>")),
         ("xl/workbook.xml".to_owned(), format!("<workbook><sheets>{names}</sheets>{more}</workbook>")),
         ("xl/_rels/workbook.xml.rels".to_owned(), format!("<Relationships>{links}</Relationships>")),
-        ("xl/styles.xml".to_owned(), styles.to_owned()),
+        ("xl/styles.xml".to_owned(), styles),
     ]);
     zipped(parts)
 }
 
 /// A sheet of rows with `|` between their cells. A row that begins with `~` is hidden.
 ///
-/// A cell is a number, a date as `@46082.5`, an error as `#N/A`, a formula as `=` with its stored result, or a text.
+/// A cell is a number, one with a style as `5^3`, a date as `@46082.5`, an error as `#N/A`, a formula as `=` with its stored result, or a text.
 pub(super) fn sheet(rows: &[&str], merged: &[&str]) -> String {
     let mut xml = "<worksheet><sheetData>".to_owned();
     for (row, cells) in (1..).zip(rows) {
@@ -41,6 +56,9 @@ pub(super) fn sheet(rows: &[&str], merged: &[&str]) -> String {
                 Some(("#", _)) => format!(r#" t="e"><v>{cell}</v>"#),
                 Some(("=", "\"\"")) => r#" t="str"><f>Z1</f><v></v>"#.to_owned(),
                 Some(("=", result)) => format!("><f>Z1</f><v>{result}</v>"),
+                _ if let Some((value, style)) = cell.split_once('^') => {
+                    format!(r#" s="{style}"><v>{value}</v>"#)
+                }
                 _ if cell.parse::<f64>().is_ok() => format!("><v>{cell}</v>"),
                 _ => format!(r#" t="inlineStr"><is><t>{cell}</t></is>"#),
             };

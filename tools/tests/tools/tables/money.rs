@@ -4,18 +4,19 @@ use assize_domain::notation::schema::{any_of, nullable, number, object, text};
 use assize_tools::events::EventFile;
 use serde_json::{Value, json};
 
+use super::books::book;
 use super::{column, flags, is_refused, read, rows, rows_of};
 
 /// Of an event that has a currency beside its amount.
-fn payments(table: &str, options: &str) -> Vec<Result<Value, String>> {
+fn payments(table: impl AsRef<[u8]>, options: &str) -> Vec<Result<Value, String>> {
     let flags = flags("books/pay", &format!("--set=amount={{Sum}};{options}"));
-    let mut file = EventFile::of("f", table.into(), &flags).unwrap();
+    let mut file = EventFile::of("f", table.as_ref().to_vec(), &flags).unwrap();
     let members = [("amount", number::<i64>()), ("currency?", nullable(text(8))), ("note?", text(9))];
     file.use_schema(&any_of([object([("pay", object(members))])]));
     rows_of(&file)
 }
 
-fn paid(table: &str, options: &str) -> Vec<String> {
+fn paid(table: impl AsRef<[u8]>, options: &str) -> Vec<String> {
     let line = |event: Value| format!("{} {}", event["amount"], event["currency"]).replace('"', "");
     payments(table, options).into_iter().map(|row| line(row.unwrap())).collect()
 }
@@ -43,6 +44,34 @@ fn u37_an_amount_keeps_its_currency() {
     is_refused(&payments(two, "--scale=Sum=100")[1], &["another currency", "--text"]);
     assert_eq!(paid(two, &format!("{euros};--text=Currency")), ["100 EUR", "200 EUR"]);
     is_refused(&payments("Sum,Currency\n$1,EUR\n", "--scale=Sum=100")[0], &["the amount is in"]);
+}
+
+#[test]
+fn u37_an_event_without_a_currency_gets_that_of_its_row() {
+    for (table, right) in [
+        ("Sum\n£1\n", "100 GBP"),
+        ("Sum\n1 BTC\n", "100 BTC"),
+        ("Sum,Ccy\n1,USD\n", "100 USD"),
+        ("Sum;Währung\n1;CHF\n", "100 CHF"),
+    ] {
+        assert_eq!(paid(table, "--scale=Sum=100"), [right]);
+    }
+    is_refused(&payments("Sum\n$1\n", "--scale=Sum=100")[0], &["--set currency=USD"]);
+    assert_eq!(paid("Sum\n$1\n", "--scale=Sum=100;--set=currency=CAD"), ["100 CAD"]);
+}
+
+#[test]
+fn u37_a_number_has_the_side_and_the_currency_that_its_format_shows() {
+    let sides = book(&["Sum", "1.5^3", "2^4"], &[]);
+    assert_eq!(paid(&sides, "--scale=Sum=100"), ["-150 null", "200 null"]);
+    let as_stored = book(&["Sum", "1^5", "-2^5", "3^2", "4^8"], &[]);
+    assert_eq!(paid(as_stored, "--scale=Sum=100"), ["100 null", "-200 null", "300 null", "400 null"]);
+    let two = payments(book(&["Sum", "-1.125^6", "2^7"], &[]), "--scale=Sum=1000;--text=Sum");
+    assert_eq!(two[0], Ok(json!({"amount": "-1125", "currency": "EUR"})));
+    is_refused(&two[1], &["another currency"]);
+    let ids = |table: &[u8]| rows(table, "--set=name=rowid(giro)");
+    assert_eq!(ids(&sides), ids(&book(&["Sum", "1.5", "2"], &[])));
+    assert!(ids(&sides)[1].is_ok());
 }
 
 #[test]
