@@ -42,6 +42,7 @@ await test("z33_the_build_refuses_an_update_that_cannot_change_its_state", async
         "(it) => { [other].forEach((it) => { it.balance = 1n; }); }",
         "(it) => { Object.assign({}, it, { balance: 1n }); }",
         "(it) => { credited(it); }",
+        "(it) => { kept = it; }); tx.require(kept.balance > 0n, 'closed'); (kept.balance -= 1n",
         "plusOne",
     ];
     const sound = [
@@ -60,12 +61,15 @@ await test("z33_the_build_refuses_an_update_that_cannot_change_its_state", async
         "(it) => { const get = () => { return it; }; get().balance = 1n; }",
         "(it) => { Object.assign(it, credited(it)); }",
         "(it) => { credited(it).list.push(1); }",
+        "(it) => { read = it; it.balance++; }); tx.require(read.balance > 0n, 'closed'",
+        "(it) => { copy = it; it.balance++; }); copy.balance = 0n; tx.create(id, copy",
         "credit",
     ];
     const head = `import { domain, type Id, t, type TxOf, type Value } from "@assize/rules";
         const State = { balance: t.u64, owner: t.id("account"), list: t.list(t.u8, 4), legs: t.list({ amount: t.u64 }, 2) };
         const app = domain("x", { entities: { account: { kind: 1, id: t.u64, state: State } }, events: {}, reasons: ["closed"] });
         declare const tx: TxOf<typeof app>, id: Id<"account">, other: Value<typeof State>;
+        declare let kept: typeof other, read: typeof other, copy: typeof other;
         function credit(it: Value<typeof State>) { it.balance++; }
         function credited(it: Value<typeof State>) { return { ...it, balance: it.balance + 1n }; }
         ({ update: (key: string, next: (count: number) => number) => next }).update("no tx", (count) => count + 1);`.split("\n");

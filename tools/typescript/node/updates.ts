@@ -91,6 +91,8 @@ function functionOf(given: ts.Node, checker: ts.TypeChecker): Change | undefined
 class StateUses {
     /** An assignment to the parameter, or to a variable that was taken out of it. */
     private lost?: ts.Identifier;
+    /** A variable that has kept the state, where it changes a field behind the function. */
+    private late?: ts.Identifier;
 
     constructor(
         private readonly change: Change,
@@ -104,6 +106,9 @@ class StateUses {
         const mayChange = state !== undefined && this.mayChangeBy(state.name, true);
         if (this.lost) {
             return { at: this.lost, why: `this assigns to the variable \`${this.lost.text}\`, which does not change the state` };
+        }
+        if (this.late) {
+            return { at: this.late, why: `this changes \`${this.late.text}\` after \`update\` has stored the state` };
         }
         return mayChange ? undefined : { at: this.change, why: "this function of `update` cannot change its state" };
     }
@@ -119,8 +124,22 @@ class StateUses {
             .filter((use) => use !== name && use.text === name.text && this.symbolOf(use) === symbol);
         if (isParameter) {
             this.lost ??= uses.find(isAssigned);
+            this.late ??= uses.map((use) => this.lateChangeOf(use)).find(Boolean);
         }
         return uses.some((use) => !isAssigned(use) && this.mayChangeThrough(use));
+    }
+
+    /** For `kept = it`. A variable that is used as a whole later may be stored again, or get another value. */
+    private lateChangeOf(use: ts.Identifier): ts.Identifier | undefined {
+        const { parent } = use;
+        if (!ts.isBinaryExpression(parent) || parent.right !== use || !isAssigned(parent.left) || !ts.isIdentifier(parent.left)) {
+            return undefined;
+        }
+        const keeper = this.symbolOf(parent.left);
+        const later = descendants(use.getSourceFile())
+            .filter(ts.isIdentifier)
+            .filter((name) => name.pos >= this.change.end && this.symbolOf(name) === keeper);
+        return later.every(fieldOf) ? later.find((name) => isAssigned(fieldOf(name) ?? name)) : undefined;
     }
 
     private symbolOf(use: ts.Identifier): ts.Symbol | undefined {
@@ -183,6 +202,15 @@ class StateUses {
         const plain = BigIntLike | BooleanLike | Null | NumberLike | StringLike | Undefined;
         return (type.flags & plain) === 0 && type.getSymbol()?.name !== "Id";
     }
+}
+
+/** `kept.balance` or `kept!.balance`, of `kept`. */
+function fieldOf(name: ts.Node): ts.Node | undefined {
+    const { parent } = name;
+    if (ts.isNonNullExpression(parent)) {
+        return fieldOf(parent);
+    }
+    return ts.isPropertyAccessExpression(parent) && parent.expression === name ? parent : undefined;
 }
 
 /** Whether it is the target of an assignment, of `++` or of `delete`, alone or within a pattern. */
