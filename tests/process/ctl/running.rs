@@ -60,5 +60,7 @@ fn a_cluster_is_asked_at_any_replica_and_one_that_is_gone_is_passed_over() {
     let from = outcomes[1]["position"].as_str().expect("a position");
     let behind = ctl_json(&["tail", "--from", from, "--limit", "2", "--http", &all[1]], 0);
     assert_eq!(behind[..], outcomes[2..4]);
+    let ahead = ctl_json(&["tail", "--from", "99999999.0.0", "--http", &all[1]], 11);
+    assert_eq!(ahead[0]["problem"]["title"], "Position ahead");
     running.settle();
 }

@@ -191,7 +191,9 @@ impl Ended {
             Ended::Unanswered(_) => Exit::Unanswered,
             Ended::Problem { status: 400..=403 | 405..=407 | 411..=499, .. } => Exit::Usage,
             Ended::No(_) | Ended::Problem { status: 404 | 410, .. } => Exit::No,
-            Ended::Problem { document, .. } if document["title"] == "Domain fault" => Exit::No,
+            Ended::Problem { document, .. } if REFUSALS.iter().any(|title| document["title"] == *title) => {
+                Exit::No
+            }
             Ended::Problem { .. } => Exit::Unanswered,
             Ended::Directory(_)
             | Ended::NotThere(_)
@@ -257,6 +259,9 @@ impl From<ReadError> for Ended {
         Ended::Retrace(RetraceError::Read(error))
     }
 }
+
+/// Problems that another try does not cure.
+const REFUSALS: [&str; 3] = ["Domain fault", "Outcomes undone", "Position ahead"];
 
 #[cfg(test)]
 mod tests {
