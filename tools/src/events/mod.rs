@@ -18,7 +18,8 @@
 //! | `gather.rs` | transactions of a table |
 //! | `shape.rs` | rows whose cells have slipped |
 //! | `member.rs`, `kinds.rs` | members from cells, as the domain's schema asks |
-//! | `amount.rs`, `money.rs`, `currency.rs`, `formats.rs`, `cells.rs`, `exact.rs` | numbers as banks and spreadsheets write them |
+//! | `amount.rs`, `money.rs`, `currency.rs`, `cells.rs`, `exact.rs` | numbers as banks and spreadsheets write them |
+//! | `formats.rs` | the words that a workbook's formats add to them |
 //! | `times.rs`, `names.rs`, `ids.rs` | dates, names that are none, and ids that follow from cells |
 //! | `spellings.rs`, `lookalikes.rs` | which entities events name, and two names for one |
 //! | `run_keys.rs`, `retries.rs` | keys for events that have none and for their retries, the same each time |

@@ -44,7 +44,8 @@ pub(super) fn xlsx(sheets: &[(&str, String)], more: &str) -> Vec<u8> {
 
 /// A sheet of rows with `|` between their cells. A row that begins with `~` is hidden.
 ///
-/// A cell is a number, one with a style as `5^3`, a date as `@46082.5`, an error as `#N/A`, a formula as `=` with its stored result, or a text.
+/// A cell is a number, one with a style as `5^3`, a date as `@46082.5`, an error as `#N/A`, a formula as `=` with its
+/// stored result, or a text.
 pub(super) fn sheet(rows: &[&str], merged: &[&str]) -> String {
     let mut xml = "<worksheet><sheetData>".to_owned();
     for (row, cells) in (1..).zip(rows) {
