@@ -17,9 +17,10 @@ use crate::{report, tree};
 const CONFIGURATION: &str = "engine/docs/reference/configuration.md";
 const METRICS_PAGE: &str = "engine/docs/reference/metrics.md";
 const HTTP_PAGE: &str = "engine/docs/reference/http.md";
-const WIRE_PAGE: &str = "engine/docs/reference/protocol.md";
+const WIRE_PAGE: &str = "engine/docs/formats/protocol.md";
 const CTL_PAGE: &str = "engine/docs/reference/ctl.md";
-const LOAD_PAGE: &str = "engine/docs/reference/load.md";
+const LOAD_PAGE: &str = "bench/README.md";
+const EVENTS_PAGE: &str = "engine/docs/reference/event-files.md";
 
 #[test]
 fn every_key_is_on_its_page_with_its_default() {
@@ -219,7 +220,9 @@ fn every_command_of_assizectl_is_on_its_page() {
 /// Each command with its options and their defaults, what a line of a file may say, and exit codes with their words.
 #[test]
 fn every_command_and_option_of_assize_load_is_on_its_page() {
-    let text = page(LOAD_PAGE);
+    let whole = page(LOAD_PAGE);
+    let (_, part) = whole.split_once("\n## The load generator\n").expect("a section on the load generator");
+    let text = part.replace("\n### ", "\n## ");
     let cli = assize_tools::load::cli::Cli::command();
     let commands: BTreeSet<String> =
         rows(&text, "command").into_iter().map(|row| ticked(row[0]).to_owned()).collect();
@@ -236,7 +239,7 @@ fn every_command_and_option_of_assize_load_is_on_its_page() {
             name => format!("`assize-load {name}`"),
         };
         let Some((_, rows)) = of_page.iter().find(|(known, _)| *known == heading) else {
-            findings.push(format!("{LOAD_PAGE}: describe it in a section with the heading ## {heading}"));
+            findings.push(format!("{LOAD_PAGE}: describe it in a section with the heading ### {heading}"));
             continue;
         };
         let described = rows.iter().map(|row| {
@@ -251,13 +254,13 @@ fn every_command_and_option_of_assize_load_is_on_its_page() {
         });
         findings.extend(differences(LOAD_PAGE, &described.collect(), &there.collect()));
     }
-    let files = text.split("\n## ").find(|part| part.starts_with("Files of events")).unwrap_or_default();
-    let members = rows(files, "member")
+    let files = page(EVENTS_PAGE);
+    let members = rows(&files, "member")
         .into_iter()
         .flat_map(|row| row[0].split('`').skip(1).step_by(2).map(str::to_owned).collect::<Vec<_>>());
     let members = members.collect();
     let there = assize_tools::events::EVENT_MEMBERS.map(str::to_owned).into();
-    findings.extend(differences(LOAD_PAGE, &members, &there));
+    findings.extend(differences(EVENTS_PAGE, &members, &there));
     let described = rows(&text, "code").into_iter().map(|row| format!("{}  {}", row[0], row[1])).collect();
     let codes = assize_tools::load::cli::EXIT_CODES.lines().skip(1).map(|line| line.trim().to_owned());
     findings.extend(differences(LOAD_PAGE, &described, &codes.collect()));
@@ -289,7 +292,8 @@ fn the_architecture_says_which_crate_uses_which() {
 #[test]
 fn the_pages_name_files_that_are_there() {
     let mut findings = Vec::new();
-    for name in [CONFIGURATION, METRICS_PAGE, HTTP_PAGE, CTL_PAGE, LOAD_PAGE, "engine/docs/README.md"] {
+    let index = "engine/docs/README.md";
+    for name in [CONFIGURATION, METRICS_PAGE, HTTP_PAGE, CTL_PAGE, LOAD_PAGE, EVENTS_PAGE, index] {
         let text = page(name);
         let ticked = text.split('`').skip(1).step_by(2);
         let files = ticked.filter(|word| {

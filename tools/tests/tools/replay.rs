@@ -19,14 +19,12 @@ use documented::documented_members;
 use serde_json::{Value, json};
 use support::{Faults, Model, within_a_minute};
 
-/// The command that the sample was made with, as `engine/docs/reference/load.md` says it.
+/// The command that the sample was made with, as `bench/README.md` says it.
 const SAMPLE_COMMAND: &str = "sample-day --events 1000 --seed 7";
 
 #[test]
 fn the_sample_is_what_the_documented_command_gives() {
-    let page =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../engine/docs/reference/load.md"))
-            .unwrap();
+    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../bench/README.md")).unwrap();
     assert!(page.contains(&format!("assize-load {SAMPLE_COMMAND} > tools/samples/retail-day.ndjson")));
     let output = assize_load(&SAMPLE_COMMAND.split(' ').collect::<Vec<_>>());
     let sample = fs::read(sample()).unwrap();

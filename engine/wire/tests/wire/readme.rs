@@ -13,7 +13,7 @@ use assize_wire::peer::{PeerKind, PeerRefusal};
 use assize_wire::routing::Routing;
 use assize_wire::{ClusterId, DomainId, EventKey, Position, ShardId, Slot, StreamTime};
 
-const README: &str = include_str!("../../../docs/reference/protocol.md");
+const README: &str = include_str!("../../../docs/formats/protocol.md");
 
 #[test]
 fn the_worked_example_is_what_the_code_encodes() {

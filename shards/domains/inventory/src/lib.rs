@@ -1,7 +1,7 @@
 //! A bundled domain: stock items per warehouse, moved, reserved and settled without ever going negative.
 //!
 //! It keeps no state, reads no clock and allocates nothing while it evaluates. The byte layouts are in
-//! `engine/docs/reference/inventory.md`; the rules, in words, in `inventory.allium`.
+//! `engine/docs/formats/inventory.md`; the rules, in words, in `inventory.allium`.
 //!
 //! | module | is |
 //! |---|---|

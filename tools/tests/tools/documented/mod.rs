@@ -2,12 +2,10 @@
 
 use std::collections::BTreeSet;
 
-/// The members of a report of this kind, as `engine/docs/reference/load.md` has them.
+/// The members of a report of this kind, as `bench/README.md` has them.
 pub(crate) fn documented_members(kind: &str) -> BTreeSet<String> {
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../engine/docs/reference/load.md"))
-            .unwrap();
-    let (_, reports) = page.split_once("\n## Reports").expect("a section about reports");
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../bench/README.md")).unwrap();
+    let (_, reports) = page.split_once("\n### Reports").expect("a section about reports");
     let rows = reports.lines().filter(|line| line.starts_with("| `"));
     let cells = rows.map(|row| row.trim_matches('|').split(" | ").map(str::trim).collect::<Vec<_>>());
     let of_kind = cells.filter(|cells| cells[1] == "both" || cells[1] == kind);

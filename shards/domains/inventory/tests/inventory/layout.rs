@@ -140,7 +140,7 @@ fn more_lines_than_fit_are_not_encoded() {
 
 #[test]
 fn the_readme_names_every_reason_by_its_number() {
-    let readme = include_str!("../../../../../engine/docs/reference/inventory.md");
+    let readme = include_str!("../../../../../engine/docs/formats/inventory.md");
     for (number, words) in Reason::ALL.iter().map(|reason| (reason.number(), reason.words())) {
         assert!(readme.contains(&format!("| {number} | {words} |")), "{number} {words}");
     }

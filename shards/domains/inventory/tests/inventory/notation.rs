@@ -11,22 +11,23 @@ use serde_json::{Value, json};
 use crate::properties::{Ask, ask_of};
 
 const PAGE: &str = include_str!("../../../../../engine/docs/reference/inventory.md");
+const BYTES_PAGE: &str = include_str!("../../../../../engine/docs/formats/inventory.md");
 
 fn notation() -> &'static dyn Notation {
     InventoryDomain.notation().expect("the inventory has one")
 }
 
-/// The lines of an example of the page.
-fn lines(language: &str, name: &str) -> Vec<&'static str> {
-    let (_, rest) = PAGE.split_once(&format!("```{language} {name}\n")).expect("an example of this name");
+/// The lines of an example of a page.
+fn lines(page: &'static str, language: &str, name: &str) -> Vec<&'static str> {
+    let (_, rest) = page.split_once(&format!("```{language} {name}\n")).expect("an example of this name");
     let (block, _) = rest.split_once("\n```").expect("its end");
     block.lines().collect()
 }
 
 /// An example and its bytes, line by line.
 fn examples(name: &str) -> Vec<(Value, Vec<u8>)> {
-    let json = lines("json", name).into_iter().map(|line| serde_json::from_str(line).expect("JSON"));
-    let bytes = lines("hex", name).into_iter().map(|line| {
+    let json = lines(PAGE, "json", name).into_iter().map(|line| serde_json::from_str(line).expect("JSON"));
+    let bytes = lines(BYTES_PAGE, "hex", name).into_iter().map(|line| {
         let digits: Vec<u8> = line.bytes().filter(|byte| *byte != b' ').collect();
         let pairs = digits.chunks(2).map(|pair| std::str::from_utf8(pair).expect("digits"));
         pairs.map(|pair| u8::from_str_radix(pair, 16).expect("two hex digits")).collect::<Vec<u8>>()

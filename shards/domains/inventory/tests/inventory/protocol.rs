@@ -6,7 +6,7 @@ use assize_wire::event::Event;
 use assize_wire::frame::{Frame, Parsed};
 use assize_wire::message::{Answers, Submit};
 
-const PAGE: &str = include_str!("../../../../../engine/docs/reference/protocol.md");
+const PAGE: &str = include_str!("../../../../../engine/docs/formats/protocol.md");
 
 #[test]
 fn the_page_submits_a_transfer() {

@@ -190,7 +190,7 @@ fn a_report_without_lines_is_not_encoded() {
 
 #[test]
 fn the_readme_names_every_reason_by_its_number() {
-    let readme = include_str!("../../../../../engine/docs/reference/telemetry.md");
+    let readme = include_str!("../../../../../engine/docs/formats/telemetry.md");
     for (number, words) in Reason::ALL.iter().map(|reason| (reason.number(), reason.words())) {
         assert!(readme.contains(&format!("| {number} | {words} |")), "{number} {words}");
     }
