@@ -114,7 +114,7 @@ pub(crate) fn run(
             }
             Decision::Wait(Wait::Founders(_)) if own.0 == 0 => {
                 let found: String = format!("replicas {founders}, which are all empty");
-                let accepted: String = "1, 3 or 5 addresses with ids from 0, to found a cluster".to_owned();
+                let accepted: String = "1, 3 or 5 addresses with ids from 0, to create a cluster".to_owned();
                 return Err(file.source.refuse("federation.replicas", found, accepted).into());
             }
             Decision::Wait(why) => Some(round.explain(why)),
@@ -146,7 +146,7 @@ fn carry_out(
     };
     let (Decision::Cofound(from) | Decision::Rejoin(from)) = decision else {
         if let Err(why) = founding::check_archive(&file.config) {
-            return Ok(Some(format!("it founds no cluster: {why}")));
+            return Ok(Some(format!("it creates no cluster: {why}")));
         }
         if !section.restore.is_empty() {
             return Ok(restore(None));
@@ -156,7 +156,7 @@ fn carry_out(
             .warnings
             .iter()
             .for_each(|warning| assize_tools::aside::say(format_args!("assize: warning: {warning}")));
-        tracing::info!(cluster = %founded.agreed.cluster, "all disks are empty, so this replica has founded a cluster");
+        tracing::info!(cluster = %founded.agreed.cluster, "all disks are empty, so this replica has created a cluster");
         return Ok(None);
     };
     let PeerDisk { superblock, agreed, restored } = &round.disks[&from];

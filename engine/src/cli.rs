@@ -48,7 +48,7 @@ pub enum Command {
     Cluster(ClusterCommand),
     /// Make this host the replica of a bundle from `cluster new`, and start its service
     Install(InstallCommand),
-    /// Check this host, and say how to mend what stops or slows a replica
+    /// Check this host, and say how to fix what stops or slows a replica
     Doctor(DoctorCommand),
     /// Print a commented configuration
     Config(ConfigCommand),
@@ -188,7 +188,8 @@ fn parse_key(text: &str) -> Result<u128, &'static str> {
 /// `assize serve`.
 #[derive(Clone, Debug, PartialEq, Args)]
 pub struct ServeCommand {
-    /// The replica's configuration. Give it several times to serve several independent clusters (rings) in one process
+    /// The replica's configuration. Give it several times to serve several independent clusters in one process.
+    /// The log's field `ring` tells these replicas apart
     #[arg(long, value_name = "FILE", required = true)]
     pub config: Vec<PathBuf>,
 
@@ -240,7 +241,7 @@ pub struct DemoCommand {
     #[arg(long, value_name = "DEVICE", value_delimiter = ',')]
     pub rdma: Vec<String>,
 
-    /// The entry of that device's table of addresses, as `ibv_devinfo -v` lists them [default: chosen]
+    /// The entry of that device's table of addresses, as `ibv_devinfo -v` lists them [default: automatic]
     #[arg(long, value_name = "N", requires = "rdma")]
     pub rdma_gid_index: Option<u8>,
 
@@ -288,7 +289,7 @@ pub struct DemoCommand {
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
 
-    /// Give each replica journals in this directory, which lies in persistent memory
+    /// Give each replica journals in this directory, which is in persistent memory
     #[arg(long, value_name = "DIR")]
     pub journals: Option<PathBuf>,
 

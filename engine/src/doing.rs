@@ -183,14 +183,14 @@ impl Display for Words<'_> {
         match purpose {
             _ if self.cores.is_module(&self.call) => write!(
                 f,
-                "If the module is at fault, publish its mend, or run: assize publish --back --domain {}",
+                "If the module is at fault, publish a fix, or run: assize publish --back --domain {}",
                 known.unwrap_or("NAME")
             ),
             Purpose::Event => self.write_entries(f, domain, name),
-            Purpose::Query => f.write_str("A restart cures this replica. Mend the query"),
-            Purpose::Entities => f.write_str("Stop the event's sender, and mend `entities`"),
+            Purpose::Query => f.write_str("A restart cures this replica. Fix the query"),
+            Purpose::Entities => f.write_str("Stop the event's sender, and fix `entities`"),
             Purpose::Timer => {
-                f.write_str("Add the domain to `[time] hold_timers` on all replicas, and mend the timer")
+                f.write_str("Add the domain to `[time] hold_timers` on all replicas, and fix the timer")
             }
         }
     }

@@ -92,7 +92,7 @@ Exit codes:
   0  done; serve: stopped by a signal with everything under way finished
   1  something else failed; the message says what
   2  command line or configuration wrong; the message says where and what is accepted
-  3  this host cannot serve; `assize doctor` says what is missing and how to mend it
+  3  this host cannot serve; `assize doctor` says what is missing and how to fix it
   4  data directory refused: not formatted, formatted already, in use, or corrupted
   5  books not balanced, or replicas of a demo that hold different states at one slot
   6  a write or flush failed; the replica stopped rather than retry
@@ -100,7 +100,7 @@ Exit codes:
   8  the cluster has removed this replica; its data directory is left as it is
   9  a query hung, or a stop did not finish in time; nothing that was answered is lost
  11  publish --try: an event would differ, or could not be tried
-With several --config, serve exits with the code of the first ring whose last run failed.";
+With several --config, serve exits with the code of the first replica whose last run failed.";
 
 #[cfg(test)]
 mod tests {

@@ -50,7 +50,7 @@ impl Purger {
         for (log, segment) in discarded {
             if let Err(error) = DataDirectory::discard(&self.root, *log, *segment) {
                 let failure = format!(
-                    "deleting segment {segment} of log {log}: {error}. Mend that, and restart the replica"
+                    "deleting segment {segment} of log {log}: {error}. Fix that, and restart the replica"
                 );
                 self.progress().failure = Some(failure);
             }

@@ -528,9 +528,10 @@ fn log_quarantine(quarantine: &Quarantine, edited: &Edited, bulletin: &Bulletin)
         return;
     }
     if edited.explains(quarantine) {
-        let text = "the program or its `[faults]` has changed since this slot was evaluated. Check the rules first: a rule \
-            that gives another outcome needs a new version. Start the former or a mended program, and the replica comes back \
-            by itself. If no rule has changed, test this machine's memory, CPU and disk, then rebuild the replica";
+        let text = "the program or its `[faults]` has changed since this slot was evaluated. Check the rules first: \
+            a rule that gives another outcome needs a new version. Start the former or a fixed program, and the \
+            replica comes back by itself. If no rule has changed, test this machine's memory, CPU and disk, then \
+            rebuild the replica";
         tracing::error!(code = %"quarantined", "{text}");
         return bulletin.alarm(text.to_owned(), None);
     }
@@ -563,7 +564,11 @@ fn log_missing(slot: Slot, logic: LogicVersion, agreed: &Agreed) {
 fn start_again(why: StartAgain) -> Next {
     match why {
         StartAgain::From(Slot(slot)) => {
-            tracing::warn!(code = %"taken-over", slot, "starting again from the checkpoint that was taken over");
+            tracing::warn!(
+                code = %"taken-over",
+                slot,
+                "starting again from the checkpoint that the state transfer brought"
+            );
         }
         StartAgain::ToTake(Slot(slot)) => {
             tracing::warn!(code = %"replaying-for-peers", slot, "starting again, to take the checkpoint that damaged peers need");

@@ -244,7 +244,7 @@ impl<'a> Sweeper<'a> {
         self.host.check_leads()?;
         if !self.is_removal() && !std::mem::replace(&mut self.is_announced, true) {
             let percent = self.percent();
-            tracing::info!(domain, version = self.domain.version(), percent, "sweeping for a new version");
+            tracing::info!(domain, version = self.domain.version(), percent, "backfilling for a new version");
         }
         let mut tries: u32 = 0;
         while let Some(next) = self.sweeps.iter().position(|sweep| !sweep.is_complete()) {
@@ -296,7 +296,7 @@ impl<'a> Sweeper<'a> {
         let domain = self.domain.name();
         let entities: u64 = self.sweeps.iter().map(Sweep::swept).sum();
         if !self.is_removal() {
-            tracing::info!(domain, entities, "the sweep is complete");
+            tracing::info!(domain, entities, "the backfill is complete");
         } else if entities > 0 {
             tracing::info!(domain, entities, "removed what older logic left");
         }
@@ -306,7 +306,7 @@ impl<'a> Sweeper<'a> {
         if self.stuck.as_ref() != Some(&why) {
             tracing::warn!(
                 code = %"sweep-repeated", domain = self.domain.name(), version = self.domain.version(),
-                "an event of a sweep was not applied, so the sweep waits there and tries again"
+                "an event of a backfill was not applied, so the backfill waits there and tries again"
             );
         }
         self.stuck = Some(why);

@@ -57,7 +57,7 @@ fn z15_rules_are_not_called_old_after_a_lost_answer() {
 #[test]
 fn z15_a_publish_ends_with_the_cause() {
     let stuck = Scripted::start(vec![answer(false); 2], Some("the table is full"));
-    stuck.expect("tally.wasm", 1, "a sweep is stuck: the table is full");
+    stuck.expect("tally.wasm", 1, "a backfill is stuck: the table is full");
     let old = Scripted::start(vec![problem(404, "No such path")], None);
     old.expect("<(echo text)", 1, "is refused");
     assert_eq!(old.bodies.try_iter().count(), 0);

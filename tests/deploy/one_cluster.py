@@ -103,7 +103,7 @@ def f1_founders_whose_files_differ_found_nothing(folder):
         # The cluster has grown, replica 0 has missed that, and the other members are down.
         shop.name(2, range(5))
         shop.start_empty(0, 1, 2)
-        shop.wait_until("replica 0 has decided", lambda: is_formatted(shop, 0) or b"other founders" in shop.request(0, "/readyz")[1])
+        shop.wait_until("replica 0 has decided", lambda: is_formatted(shop, 0) or b"other initial members" in shop.request(0, "/readyz")[1])
         assert not is_formatted(shop, 0)
 
 

@@ -39,4 +39,4 @@ class Tickets:
         return sum(source["taken"] for source in sources if int(source["name"].removeprefix("assize-sweep/")) % 2 == 0)
 
     def sweeps_ended(self) -> int:
-        return sum(log.read_text().count("the sweep is complete") for log in self.cluster.folder.glob("replica-*.log"))
+        return sum(log.read_text().count("the backfill is complete") for log in self.cluster.folder.glob("replica-*.log"))

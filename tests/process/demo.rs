@@ -66,7 +66,7 @@ fn a_demo_with_a_wrong_replica_shows_its_quarantine() {
         "replica 2 has computed",
         "Books: balanced",
         "Fault: wrong-outcome@8 at replica 2: found out, and quarantined: ",
-        "2 of 3 replicas, equal, the others told none",
+        "2 of 3 replicas, equal, the others reported none",
     ] {
         assert!(said.contains(words), "{words}: {said}");
     }

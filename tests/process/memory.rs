@@ -311,7 +311,9 @@ fn g22_replicas_with_other_budgets_agree_and_take_cold_state_over() {
     let rebuild = cluster.sites[1].run("rebuild", &[]);
     assert!(rebuild.status.success(), "{}", text(&rebuild));
     running.spawn(1);
-    running.engine(1).wait_until_said("starting again from the checkpoint that was taken over", 1);
+    running
+        .engine(1)
+        .wait_until_said("starting again from the checkpoint that the state transfer brought", 1);
     // Nothing is answered without it now.
     running.kill(2);
     shop.trade(&mut cluster.client(), 1000);

@@ -583,7 +583,7 @@ pub enum RecordFault {
         computed: u32,
     },
     /// The stripe's bytes do not match its identity.
-    #[error("a stripe whose bytes do not match its hash")]
+    #[error("a batch whose bytes do not match its hash")]
     StripeHash,
     /// Its payload is said to be packed, and cannot be unpacked.
     #[error("a record that cannot be unpacked")]

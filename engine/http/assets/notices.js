@@ -131,7 +131,7 @@ function leaderBanner(cluster) {
   const texts = [`${heard} of ${replicas.length} replicas ${heard === 1 ? "is" : "are"} heard, and ${needed} are
     needed to elect a leader.`];
   if (replicas.length === 1) texts[0] = "It is a cluster of one, which leads once it has read its log.";
-  else if (heard < needed) texts.push("Start those that are down, or mend what cuts them off.");
+  else if (heard < needed) texts.push("Start those that are down, or fix what cuts them off.");
   else texts.push("An election takes about a second. If it lasts, the replicas' logs say what they wait for.");
   return {
     tone: canElect(cluster) ? "busy" : "bad",

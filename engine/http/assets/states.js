@@ -6,7 +6,7 @@ const SILENT_MS = 3000;
 /** Words for states, what they mean, and how bad they are: "good", "busy", "bad" or "grave". */
 export const STATES = {
   leading: { word: "Leading", means: "takes events in and orders them", tone: "good" },
-  following: { word: "Following", means: "has all that is chosen, and agrees", tone: "good" },
+  following: { word: "Following", means: "has all that is committed, and agrees", tone: "good" },
   recovering: { word: "Recovering", means: "not yet where the cluster is; answers nobody", tone: "busy" },
   rejoining: { word: "Rejoining", means: "on a new disk; has no vote until the others told it enough", tone: "busy" },
   stopping: { word: "Stopping", means: "ends in good order", tone: "busy" },

@@ -42,7 +42,7 @@ export class Shards {
     const head = make("tr", { role: "row" }, ...headings.map((heading) => make("th", { role: "columnheader", scope: "col" }, heading)));
     this.rows = shards.map((shard) => {
       const cells = headings.slice(1).map((heading) => make("td", { role: "cell", "data-label": heading }));
-      const bars = ["Warden", "Entities"].map((name, at) => {
+      const bars = ["Idempotency keys", "Entities"].map((name, at) => {
         const bar = new Bar(`${name} of shard ${shard.shard}`);
         const words = make("span", { class: "words" });
         const cell = cells[cluster.replicas.length + at];

@@ -211,7 +211,7 @@ impl Problem {
                 (503, NO_ROOM_FOR_KEYS, detail)
             }
             Status::Expired => {
-                let detail = "the deadline has passed, or lies further ahead than keys live: this copy had no effect. \
+                let detail = "the deadline has passed, or is further ahead than keys live: this copy had no effect. \
                     An earlier one may have had, if its key has run out: give `since`, and this answer rules that out";
                 (422, DEADLINE_PASSED, detail)
             }

@@ -83,7 +83,7 @@ impl Problem {
             "this replica is quarantined: it answers nobody until it has the state of the others. `assizectl status` says \
              why, and whether that comes by itself"
         } else {
-            "this replica has not yet executed what the cluster calls chosen; ask another one, or wait"
+            "this replica has not yet executed what the cluster has committed; ask another one, or wait"
         };
         Problem::new(503, "Not ready", detail.to_owned())
     }
@@ -224,8 +224,8 @@ impl Problem {
     #[must_use]
     pub(crate) fn outcomes_gone(oldest: String) -> Problem {
         let detail = format!(
-            "outcomes behind this position are not kept any more: ask from={oldest}, or from=oldest, and take what lies \
-             between from elsewhere"
+            "outcomes behind this position are not kept any more: ask from={oldest}, or from=oldest, and take what \
+             is between from elsewhere"
         );
         Problem::new(410, "Outcomes gone", detail).with(|problem| problem.oldest = Some(oldest))
     }

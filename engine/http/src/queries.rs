@@ -284,8 +284,8 @@ impl Asker<'_> {
 
 const LOOKED_AGAIN_AFTER: Duration = Duration::from_millis(10);
 
-const INDEX_NOT_IN_FORCE: &str = "malformed: this index is not in force yet. `assizectl status` shows the sweep that fills it. \
-    After that a publish or `[logic]` must bring in the version that reads it";
+const INDEX_NOT_IN_FORCE: &str = "malformed: this index is not in force yet. `assizectl status` shows the backfill \
+    that fills it. After that a publish or `[logic]` must bring in the version that reads it";
 
 const TOO_MANY_NAMES: &str = "too_large: ask for fewer entities at once. Each name counts with the largest response of its domain, \
     also if the entity is small or absent";

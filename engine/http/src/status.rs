@@ -225,7 +225,7 @@ fn troubles(readings: &Readings) -> Vec<String> {
     ];
     let stuck =
         readings.sweeps.iter().filter_map(|SweepReadings { domain, version, percent, stuck, .. }| {
-            Some(format!("the sweep of {domain} {version} is stuck at {percent} %: {}", stuck.as_ref()?))
+            Some(format!("the backfill of {domain} {version} is stuck at {percent} %: {}", stuck.as_ref()?))
         });
     troubles.into_iter().flatten().chain(stuck).collect()
 }

@@ -392,7 +392,7 @@ impl fmt::Display for Wait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Wait::Answers(silent) => write!(f, "it waits for the answers of replicas {silent}"),
-            Wait::Founding => f.write_str("it waits until replica 0 has founded the cluster"),
+            Wait::Founding => f.write_str("it waits until replica 0 has created the cluster"),
             Wait::Majority(lacking) => write!(
                 f,
                 "the cluster has no majority without the disks of replicas {lacking}. Bring those disks back, or follow \
@@ -416,13 +416,13 @@ impl fmt::Display for Wait {
             ),
             Wait::Founders(founders) => write!(
                 f,
-                "all of replicas {founders} are empty, and they cannot found a cluster: that takes 1, 3 or 5 \
+                "all of replicas {founders} are empty, and they cannot create a cluster: that takes 1, 3 or 5 \
                  addresses in [federation] replicas, with ids from 0"
             ),
             Wait::SameFounders(differing) => write!(
                 f,
-                "the files of replicas {differing} name other founders, so a cluster may exist elsewhere. Give all \
-                 replicas the same [federation] replicas"
+                "the files of replicas {differing} name other initial members, so a cluster may exist elsewhere. \
+                 Give all replicas the same [federation] replicas"
             ),
             Wait::Named(members) => write!(
                 f,

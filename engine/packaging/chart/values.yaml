@@ -12,7 +12,7 @@ replicas: 3
 # The member's id of each pod. Empty: the chart keeps track of them.
 ids: []
 
-# Shards are fixed when the cluster is founded. Each of the cores is a thread that owns some of them.
+# Shards are fixed when the cluster is created. Each of the cores is a thread that owns some of them.
 shards: 4
 cores: 1
 # Pin them only with the kubelet's static CPU policy, and whole CPUs in `resources`.

@@ -53,7 +53,7 @@ pub enum FormatError {
     Directory(#[from] DirectoryError),
     /// A reboot would empty it.
     #[error(
-        "{0} lies in memory, so a reboot would lose every answered event. Choose a directory on a disk. For a \
+        "{0} is stored in memory, so a reboot would lose every answered event. Choose a directory on a disk. For a \
          test, set ASSIZE_VOLATILE_DATA=1"
     )]
     InMemory(PathBuf),

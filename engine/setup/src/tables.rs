@@ -147,8 +147,10 @@ pub fn carried(agreed: &Agreed, config: &Config, state_bytes_max: usize) -> Stri
     if is_unlimited {
         text += &format!(", which also take {} of memory", about(Budget::COLD_ENTITY_BYTES * 1_000_000));
     } else if shards > 1 {
-        text +=
-            &format!("; one partition lies on one shard, which takes {} entities", agreed.entity_capacity);
+        text += &format!(
+            "; one partition is stored on one shard, which takes {} entities",
+            agreed.entity_capacity
+        );
     }
     let outcomes: u64 = config.log.outcome_bytes_max().saturating_mul(cores) / OUTCOME_BYTES;
     if outcomes < keys {

@@ -46,14 +46,14 @@ impl PeerLog {
                 tracing::error!(
                     code = %"peer-bad-bytes", peer = peer.0,
                     shard = shard.0,
-                    "a replica sent bytes as an evaluated event which are none"
+                    "a replica sent bytes that are not a valid evaluated event"
                 );
             }
             PeerNotice::BadStripe { peer, shard } => {
                 tracing::error!(
                     code = %"peer-bad-bytes", peer = peer.0,
                     shard = shard.0,
-                    "a replica sent bytes as a stripe which are none"
+                    "a replica sent bytes that are not a valid batch"
                 );
             }
             PeerNotice::Refused(RefusedPeer { peer, lane, by_peer, refused }) => {

@@ -62,8 +62,8 @@ impl TableAlarm {
         let (used, room) = if is_unlimited { (index_bytes, self.index_bytes_max) } else { (used, capacity) };
         let text = match self.entities.look(used, room.saturating_sub(used), ttl_s) {
             Some(News::Fuller { level, .. }) if is_unlimited => format!(
-                "the indexes of what lies on the disk have used {level} % of half of this host's memory. They grow by about {} \
-                 bytes with each entity. Add memory before it runs out",
+                "the indexes of what is stored on the disk have used {level} % of half of this host's memory. They \
+                 grow by about {} bytes with each entity. Add memory before it runs out",
                 Budget::COLD_ENTITY_BYTES
             ),
             Some(News::Fuller { level, .. }) => format!(

@@ -32,8 +32,8 @@ pub enum BootError {
     Tables(TablesTooLarge),
     /// The process may not open the files that its rings need.
     #[error(
-        "the rings of this process need {needed} open files together, and it may open {limit}: raise ulimit -n \
-         (LimitNOFILE), or lower [limits] connections_max of the rings that run already"
+        "the replicas of this process need {needed} open files together, and it may open {limit}: raise ulimit -n \
+         (LimitNOFILE), or lower [limits] connections_max of the replicas that run already"
     )]
     OpenFiles {
         /// For all rings.
@@ -79,7 +79,7 @@ pub enum BootError {
     #[error("slot {0} is evaluated already, and in a checkpoint: check --slot")]
     Evaluated(assize_wire::Slot),
     /// The superblock has no room for another event that is declared `fault`.
-    #[error("255 events are declared since the last checkpoint: mend the domain")]
+    #[error("255 events are declared since the last checkpoint: fix the domain")]
     TooManyDeclared,
     /// An option is missing that says which cluster is rejoined.
     #[error(

@@ -39,7 +39,11 @@ impl Callers {
         let _ = gate.take_secret();
         match Callers::open(file, gate) {
             Err(error @ BootError::Listen { .. }) => {
-                tracing::warn!(code = %"founds-unheard", %error, "this replica cannot listen for members before it founds");
+                tracing::warn!(
+                    code = %"founds-unheard",
+                    %error,
+                    "this replica cannot listen for members before it creates a cluster"
+                );
                 Ok(None)
             }
             opened => opened.map(Some),

@@ -224,13 +224,13 @@ fn tell_digests(digests: &[Option<StateDigest>], members: usize) -> (String, boo
         .filter_map(|(replica, digest)| Some((replica, digest.as_ref()?)))
         .collect();
     let Some((_, first)) = told.first() else {
-        return ("State digests: no replica told its own".to_owned(), true);
+        return ("State digests: no replica reported its own".to_owned(), true);
     };
     if told.iter().all(|(_, other)| other.digest == first.digest) {
         let of = match (told.len(), members) {
             (1, 1) => "one replica".to_owned(),
             (all, replicas) if all == replicas => "all replicas, equal".to_owned(),
-            (some, replicas) => format!("{some} of {replicas} replicas, equal, the others told none"),
+            (some, replicas) => format!("{some} of {replicas} replicas, equal, the others reported none"),
         };
         return (format!("State digest of {of}: {} through slot {}", first.digest, first.slot), true);
     }
@@ -394,7 +394,7 @@ mod tests {
         let (_, equal) = tell_digests(&[digest(9, "aa"), digest(4, "aa"), digest(4, "ab")]);
         assert!(!equal, "two of one slot");
         let (told, equal) = tell_digests(&[None, digest(4, "aa"), digest(4, "aa")]);
-        assert!(equal && told.contains("2 of 3 replicas, equal, the others told none: aa"), "{told}");
+        assert!(equal && told.contains("2 of 3 replicas, equal, the others reported none: aa"), "{told}");
         let (told, equal) = tell_digests(&[None, digest(4, "aa"), digest(4, "ab")]);
         assert!(!equal && told.contains("replica 2: ab"), "{told}");
     }

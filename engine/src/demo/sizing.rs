@@ -260,7 +260,7 @@ impl fmt::Display for Sizing {
         writeln!(f, "  data    {} ({}, {kind})", self.directory.display(), self.filesystem)?;
         writeln!(
             f,
-            "  Warden  {} keys a shard, up to {}: {}",
+            "  keys    {} idempotency keys a shard, up to {}: {}",
             self.warden_capacity,
             show_bytes(self.warden_capacity * WARDEN_ENTRY_BYTES * cores.shard_count() as u64),
             self.room,

@@ -167,7 +167,7 @@ fn await_leave(
                 wait: command.wait,
             };
             others::await_leave(&question).map_err(|Failure(exit, why)| {
-                let advice = "Nothing was changed, because a restart may take the majority down. Mend the others first, \
+                let advice = "Nothing was changed, because a restart may take the majority down. Fix the others first, \
                               or add --restart now";
                 Failure(exit, format!("{why}\n{advice}"))
             })

@@ -131,7 +131,7 @@ pub fn table(findings: &[Finding]) -> String {
         let _ = writeln!(text, "{mark} {:width$}  {}", finding.check, finding.found);
         if finding.verdict != Verdict::Good {
             let _ = writeln!(text, "  {:width$}    wrong: {}", "", finding.wrong);
-            let _ = writeln!(text, "  {:width$}    mend:  {}", "", finding.mend);
+            let _ = writeln!(text, "  {:width$}    fix:   {}", "", finding.mend);
         }
     }
     let count = |verdict| findings.iter().filter(|finding| finding.verdict == verdict).count();
@@ -203,7 +203,7 @@ mod tests {
         let good = table(&[finding(Verdict::Good)]);
         assert_eq!(good, "✓ memlock  8MiB\n\nA replica can serve here.\n");
         let bad = table(&[finding(Verdict::Fatal), finding(Verdict::Warning)]);
-        assert!(bad.contains("✗ memlock") && bad.contains("wrong: low") && bad.contains("mend:  ulimit"));
+        assert!(bad.contains("✗ memlock") && bad.contains("wrong: low") && bad.contains("fix:   ulimit"));
         assert!(bad.contains("cannot serve here: 1 finding"), "{bad}");
     }
 

@@ -113,7 +113,7 @@ impl Order {
         let status: Status = cluster.get(leader, "/v1/status").unwrap_or_default();
         let sweep = status.sweeps.into_iter().find(|sweep| sweep.domain == self.domain);
         let figures = sweep.as_ref().map(|sweep| format!(": {} %, {} events", sweep.percent, sweep.events));
-        let progress = format!("waiting for a sweep of {}{}", self.domain, figures.unwrap_or_default());
+        let progress = format!("waiting for a backfill of {}{}", self.domain, figures.unwrap_or_default());
         if !self.progress.starts_with(&progress) {
             aside::say(format_args!("{progress}"));
             self.progress = progress;
@@ -121,7 +121,7 @@ impl Order {
         // A leader lets a module pass an author's sweep that is stuck. So only a request after that was seen counts.
         match sweep.and_then(|sweep| sweep.stuck) {
             Some(why) if self.stuck.is_some() => Err(format!(
-                "the new rules of {} are not in force, because a sweep is stuck: {why}",
+                "the new rules of {} are not in force, because a backfill is stuck: {why}",
                 self.domain
             )),
             stuck => {

@@ -62,7 +62,12 @@ impl Claim {
         drop(taken);
         if let Some(memory) = assize_setup::memory().filter(|memory| all > bytes && all > *memory) {
             let (needed, memory) = (show_bytes(all), show_bytes(memory));
-            tracing::warn!(code = %"rings-memory-short", needed, memory, "the memory runs out before the tables of all rings are full");
+            tracing::warn!(
+                code = %"rings-memory-short",
+                needed,
+                memory,
+                "the memory runs out before the tables of all replicas of this process are full"
+            );
         }
     }
 
@@ -140,15 +145,19 @@ impl Taken {
     fn check_beside(&self, other: &Taken, file: &ConfigFile) -> Result<(), ConfigError> {
         let refuse = |key, found, accepted: &str| Err(file.source.refuse(key, found, accepted.to_owned()));
         if self.directory == other.directory {
-            let found = format!("{}, which the ring {} has, too", self.directory.display(), other.ring);
-            return refuse("data_directory", found, "a directory that no other ring has");
+            let found = format!("{}, which the replica {} has, too", self.directory.display(), other.ring);
+            return refuse("data_directory", found, "a directory that no other replica has");
         }
         for (own, theirs) in
             self.ports.iter().flat_map(|own| other.ports.iter().map(move |theirs| (own, theirs)))
         {
             if let Some(port) = own.shared_with(theirs) {
-                let found = format!("port {port}, which the ring {} has for {}", other.ring, theirs.key);
-                return refuse(own.key, found, "ports that no other ring has; each core takes the next port");
+                let found = format!("port {port}, which the replica {} has for {}", other.ring, theirs.key);
+                return refuse(
+                    own.key,
+                    found,
+                    "ports that no other replica has; each core takes the next port",
+                );
             }
         }
         let shared = match (&self.cpus, &other.cpus) {
@@ -163,9 +172,11 @@ impl Taken {
         shared.map_or(Ok(()), |cpu| {
             let (key, spinner, beside) =
                 if self.spins { ("cores.idle", self, other) } else { ("cores.assignments", other, self) };
-            let found =
-                format!("the ring {} spins on {cpu}, where the ring {} runs", spinner.ring, beside.ring);
-            refuse(key, found, "idle = \"park\", or pinned CPUs that only the ring that spins has")
+            let found = format!(
+                "the replica {} spins on {cpu}, where the replica {} runs",
+                spinner.ring, beside.ring
+            );
+            refuse(key, found, "idle = \"park\", or pinned CPUs that only the replica that spins has")
         })
     }
 }

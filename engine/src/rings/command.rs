@@ -95,7 +95,8 @@ fn check_same_log(file: &ConfigFile, first: &ConfigFile) -> Result<(), ConfigErr
         ("logging.format", words(&own.format), words(&wanted.format)),
     ];
     keys.into_iter().find(|(_, own, wanted)| own != wanted).map_or(Ok(()), |(key, own, wanted)| {
-        let accepted = format!("{wanted}, as in {}: all rings of a process write one log", first.source.file);
+        let accepted =
+            format!("{wanted}, as in {}: all replicas of a process write one log", first.source.file);
         Err(file.source.refuse(key, own, accepted))
     })
 }

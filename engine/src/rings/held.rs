@@ -30,7 +30,7 @@ pub(super) fn wait(
     requests: &Receiver<Request>,
 ) {
     let why: String = format!(
-        "the replica has ended with code {}. Mend the cause, and restart it: {failure}",
+        "the replica has ended with code {}. Fix the cause, and restart it: {failure}",
         failure.exit.code()
     );
     tracing::error!(code = %"held", "{why}");

@@ -135,7 +135,7 @@ impl Watched {
             Err(error) => {
                 tracing::error!(
                     code = %"ring-unchanged", ring = %self.claim.ring(),
-                    "the ring stays as it is, because its configuration is refused: {error}"
+                    "the replica stays as it is, because its configuration is refused: {error}"
                 );
                 // The operator may mend the cause in another file, and ask again.
                 (self.held, self.modified) = before;
@@ -144,7 +144,7 @@ impl Watched {
     }
 
     fn hold(&mut self) {
-        tracing::warn!(code = %"ring-stopped", ring = %self.claim.ring(), "a stop file keeps the ring from running");
+        tracing::warn!(code = %"ring-stopped", ring = %self.claim.ring(), "a stop file keeps the replica from running");
         self.start_at = None;
         self.ask(Request::Stop(HANGUP));
     }
@@ -188,14 +188,14 @@ impl Watched {
         self.retries.retain(|retry| retry.elapsed() < RETRIES_WITHIN);
         let (ring, code) = (self.claim.ring(), exit.code());
         if exit == Exit::Success {
-            tracing::info!(%ring, "the ring has stopped");
+            tracing::info!(%ring, "the replica has stopped");
         } else if exit.may_pass() && !stopping && !self.held {
-            tracing::warn!(code, %ring, "the ring has failed and starts again");
+            tracing::warn!(code, %ring, "the replica has failed and starts again");
             self.retries.push(Instant::now());
             let pause = if self.retries.len() <= QUICK_RETRIES { RETRY_AFTER } else { 10 * RETRY_AFTER };
             self.start_at = Some(Instant::now() + pause);
         } else {
-            tracing::error!(code, %ring, "the ring has failed and stays down");
+            tracing::error!(code, %ring, "the replica has failed and stays down");
             // The operator asked for a restart before this failure was known.
             self.start_at = None;
         }

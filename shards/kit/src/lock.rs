@@ -106,7 +106,7 @@ pub fn check_lock_with<L: Logic>(
         if let Some(kind) = changed_form(&sandbox_of::<L>(version), section) {
             return Err(in_version(format!(
                 "the kind `{kind}` cannot get or lose the mark `compact`, also not in a new version, because its \
-                 stored states would be misread. Move its entities to a new kind with a sweep.\n\
+                 stored states would be misread. Move its entities to a new kind with a backfill (`sweep`).\n\
                  If no cluster has run these rules yet, remove {file}"
             )));
         }

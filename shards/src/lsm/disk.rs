@@ -67,7 +67,7 @@ pub enum Damage {
     #[error("a key or its stored answer has changed in memory by itself")]
     Key,
     /// The summary of a run, or a table of cold keys, has changed in memory (G19).
-    #[error("an index of what lies on the disk has changed in memory by itself")]
+    #[error("an index of what is stored on the disk has changed in memory by itself")]
     Summary,
     /// The entities on the disk do not come to the sum of their checkpoint (G18).
     #[error("the entities on the disk are not those that their checkpoint is about")]

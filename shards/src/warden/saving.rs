@@ -392,7 +392,7 @@ pub enum KeysError {
         wanted: u64,
     },
     /// A key that no Warden would have at this place: undecided, expired, out of order or there twice.
-    #[error("key {number} is not one that a Warden keeps there")]
+    #[error("key {number} is not one that a table of keys keeps there")]
     Entry {
         /// Its number.
         number: u64,

@@ -275,7 +275,7 @@ fn a13_an_index_is_added_under_load_and_is_never_scanned_half_filled() {
         running.restart(replica);
     }
     let leader = cluster.leader();
-    running.engine(leader).wait_until_said("sweeping for a new version", 1);
+    running.engine(leader).wait_until_said("backfilling for a new version", 1);
     running.kill(leader);
     let engine = running.engine((leader + 1) % 3);
     let moves = (0..100_000).find(|at| {

@@ -111,7 +111,7 @@ fn a21_a22_a_sweep_waits_at_a_rejected_entity_names_it_and_goes_on_there_under_e
 
     let first = cluster.leader();
     let stuck = await_stuck(running.engine(first));
-    assert!(stuck.starts_with("the sweep of tickets 2 is stuck at "), "{stuck}");
+    assert!(stuck.starts_with("the backfill of tickets 2 is stuck at "), "{stuck}");
     assert!(stuck.ends_with(&format!("its event for {last} ends as `rejected` (no_team)")), "{stuck}");
     running.engine(first).wait_until_said("sweep-repeated", 1);
     assert!(!running.engine(first).said().contains(last), "S33: the log names no entity");
@@ -132,7 +132,7 @@ fn a21_a22_a_sweep_waits_at_a_rejected_entity_names_it_and_goes_on_there_under_e
         "{sweep}"
     );
     let told = text(&ctl(&["status", "--http", &follower.http()], 11));
-    assert!(told.contains(&format!("the sweep of tickets 2 is under way: {percent} % done")), "{told}");
+    assert!(told.contains(&format!("the backfill of tickets 2 is under way: {percent} % done")), "{told}");
     let of_leader = ask(running.engine(first), "GET", "/v1/status").json()["sweeps"][0].take();
     assert!(stuck.ends_with(of_leader["stuck"].as_str().unwrap()), "{of_leader}");
 
@@ -144,7 +144,7 @@ fn a21_a22_a_sweep_waits_at_a_rejected_entity_names_it_and_goes_on_there_under_e
         cluster.client().source(&name).unwrap();
     }
     apply(running.engine(second), &put(ticket, 1, 0));
-    running.engine(second).wait_until_said("the sweep is complete", 1);
+    running.engine(second).wait_until_said("the backfill is complete", 1);
     let events = events_sources(running.engine(second)).1;
     assert!(events < 2 * TICKETS, "a sweep has begun again: {events} events");
 
@@ -155,5 +155,7 @@ fn a21_a22_a_sweep_waits_at_a_rejected_entity_names_it_and_goes_on_there_under_e
     assert_eq!(events_sources(engine).1, events, "a complete sweep is repeated");
     assert_eq!(listed(engine, &["--index", "queue", "--equal", "1"]).len() as u64, TICKETS);
     assert!(!ask(engine, "GET", "/metrics").body.contains("assize_sweep_done_percent{"));
-    assert!(running.engines.iter().flatten().all(|engine| !engine.said().contains("the sweep is complete")));
+    assert!(
+        running.engines.iter().flatten().all(|engine| !engine.said().contains("the backfill is complete"))
+    );
 }

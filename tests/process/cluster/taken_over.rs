@@ -86,7 +86,7 @@ fn take_over(engine: &mut Engine, load: &Steady) {
     assert_eq!(engine.http(), http);
     stands(engine, load);
     let said = engine.said();
-    assert!(said.contains("starting again from the checkpoint that was taken over"), "{said}");
+    assert!(said.contains("starting again from the checkpoint that the state transfer brought"), "{said}");
     assert!(said.contains("starting from the checkpoint after this slot"), "{said}");
     println!("{} checkpoints were taken over", said.matches("starting again from").count());
 }

@@ -63,7 +63,10 @@ fn a_shard_that_takes_no_new_keys_is_told_of() {
     assert!(refused.expect("one shard is full").body.contains("No room for keys"));
     engine.wait_until_said("refuses events with new keys as `full`: 1 keys are live", 1);
     let told = text(&ctl(&["status", "--http", &http], 11));
-    assert!(told.contains(" is FULL: 1 keys are live") && told.contains("replica 0 told: "), "{told}");
+    assert!(
+        told.contains(" is FULL: 1 keys are live") && told.contains("replica 0 raised an alarm: "),
+        "{told}"
+    );
     engine.stop();
 }
 

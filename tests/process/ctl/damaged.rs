@@ -43,7 +43,7 @@ fn what_is_damaged_below_what_was_published_is_never_passed_over() {
     let verdict = ctl_document(&["wal", "verify", "--data", data], 11);
     let whole = number(&verdict, "accepted_through");
     assert!(whole > 0 && whole < slot && number(&verdict, "slots_in_doubt") > 0, "{verdict}");
-    let said = format!("slots {} to {slot} are known to be chosen and are damaged", whole + 1);
+    let said = format!("slots {} to {slot} are known to be committed and are damaged", whole + 1);
     let refused = |arguments: &[&str], code, words: &str| {
         let told = String::from_utf8(ctl(arguments, code).stderr).expect("text");
         assert!(told.contains(words), "{arguments:?}: {told}");
@@ -62,7 +62,7 @@ fn what_is_damaged_below_what_was_published_is_never_passed_over() {
     refused(
         &take,
         4,
-        &format!("is damaged from slot {} on, and slots through {slot} were chosen", whole + 1),
+        &format!("is damaged from slot {} on, and slots through {slot} were committed", whole + 1),
     );
     refused(&["backup", "list", path(backups.path())], 4, "has no backup");
 

@@ -42,7 +42,8 @@ fn v10_a_full_table_names_the_command_that_makes_room_without_a_stop() {
             0,
         );
         assert!(
-            said.contains("list 1:") && said.contains("100 entities, and 2048 keys that live for 1h"),
+            said.contains("membership version 1:")
+                && said.contains("100 entities, and 2048 keys that live for 1h"),
             "{said}"
         );
     }

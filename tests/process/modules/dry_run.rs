@@ -120,7 +120,7 @@ fn z22_a_dry_run_succeeds_only_if_all_was_tried_and_nothing_differs() {
     check(&Tally::times(10), &format!(" --to {second}"), 11, &["2 of 2 events"]);
     check(&Tally::times(1), &format!(" --after {last}"), 2, &["no event of tally in that period"]);
     check(&Tally::times(1), " --to 99999", 11, &["0 of 5 events", "which is before slot 99999"]);
-    check(&Tally::times(1), " --after 9 --to 8", 2, &["--after must lie before --to"]);
+    check(&Tally::times(1), " --after 9 --to 8", 2, &["--after must be before --to"]);
     check(&Tally::times(1), " --to 1", 2, &["had no domain tally then"]);
     check(&Tally::times(0), "", 11, &["new fault: the rules have used up their fuel", "add 0 2 0 0 0 2"]);
 

@@ -116,7 +116,7 @@ fn undo_the_import(history: &History) {
     expect_items(&site.start(), &[&[105; 19][..], &[106]].concat());
 
     let of_sweep = format!("--without {}", history.file(&history.lines("add")[..1]));
-    expect(&history.restore(2, &of_sweep, 2).1, &["a sweep has sent its event"]);
+    expect(&history.restore(2, &of_sweep, 2).1, &["a backfill has sent its event"]);
 
     // Another replica evaluates the same with other memory (Y23).
     let word_after = |words: &str| said.split_once(words).unwrap().1.split([' ', ',', ';']).next().unwrap();

@@ -42,7 +42,7 @@ fn a_ring_whose_disk_fails_stays_down_until_it_is_restarted_and_loses_nothing() 
     let away = failing.data().with_extension("away");
     fs::rename(failing.data(), &away).expect("moving the directory");
     fs::write(failing.data(), "").expect("a file in its place");
-    engine.wait_until_said(&of(&failing, "the ring has failed and stays down code=6"), 1);
+    engine.wait_until_said(&of(&failing, "the replica has failed and stays down code=6"), 1);
     assert!(TcpStream::connect(failing.address()).is_err(), "its port is still open");
     loads[0].wait_for_answers(500);
     fs::remove_file(failing.data()).and_then(|()| fs::rename(&away, failing.data())).expect("mending it");
@@ -68,12 +68,12 @@ fn a_ring_is_stopped_rebuilt_and_takes_a_checkpoint_over_while_the_other_serves(
     serves(&mut engine, rebuilt, 1);
     fs::write(stop_file(rebuilt), "").expect("the stop file");
     engine.signal("HUP");
-    engine.wait_until_said(&of(rebuilt, "the ring has stopped"), 1);
+    engine.wait_until_said(&of(rebuilt, "the replica has stopped"), 1);
     let rebuild = rebuilt.run("rebuild", &[]);
     assert!(rebuild.status.success(), "{}", text(&rebuild));
     fs::remove_file(stop_file(rebuilt)).expect("the stop file");
     engine.signal("HUP");
-    engine.wait_until_said("starting again from the checkpoint that was taken over", 1);
+    engine.wait_until_said("starting again from the checkpoint that the state transfer brought", 1);
     engine.wait_until_said("starting from the checkpoint after this slot", 1);
     // From here on nothing is answered without it.
     running.kill(0);
@@ -111,7 +111,7 @@ fn a_ring_that_the_host_refused_something_starts_again_by_itself() {
     let obstacle = refused.data().join("outcomes-held");
     fs::create_dir(&obstacle).expect("a folder");
     let mut engine = Engine::spawn(serve(&[&held, &refused]));
-    engine.wait_until_said(&of(&refused, "the ring has failed and starts again code=3"), 1);
+    engine.wait_until_said(&of(&refused, "the replica has failed and starts again code=3"), 1);
     fs::remove_dir(&obstacle).expect("the folder");
     serves(&mut engine, &refused, 1);
     assert!(TcpStream::connect(held.address()).is_err(), "it runs in spite of its stop file");

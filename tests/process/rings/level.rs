@@ -62,7 +62,7 @@ fn threads_descriptors_and_memory_stay_level_while_a_ring_restarts_beside_anothe
 
     fs::write(stop_file(ring), "").expect("the stop file");
     engine.signal("HUP");
-    engine.wait_until_said(&of(ring, "the ring has stopped"), restarts + 1);
+    engine.wait_until_said(&of(ring, "the replica has stopped"), restarts + 1);
     load.finish();
     // The kernel lists a thread for a moment after its end, and the other ring has yet to see its clients go.
     let kinds = |held: &Held| (held.threads.clone(), held.descriptors.clone());

@@ -22,11 +22,11 @@ fn a_start_refuses_what_rings_cannot_share_and_starts_none_of_them() {
         (
             &*second.address(),
             &*format!("localhost:{next_port}"),
-            &*format!("port {next_port}, which the ring"),
+            &*format!("port {next_port}, which the replica"),
         ),
-        (data.to_str().unwrap(), link.to_str().unwrap(), "a directory that no other ring has"),
+        (data.to_str().unwrap(), link.to_str().unwrap(), "a directory that no other replica has"),
         ("idle = \"park\"", "idle = \"spin\"", "spins on every CPU"),
-        ("format = \"text\"", "format = \"json\"", "all rings of a process write one log"),
+        ("format = \"text\"", "format = \"json\"", "all replicas of a process write one log"),
     ] {
         let command = serve(&[&first, &second]);
         edit(&second, from, to);
@@ -57,7 +57,8 @@ fn the_tables_of_all_rings_are_compared_with_the_memory() {
     let sites: Vec<Site> = (0..=kib / (5 << 20)).map(|_| Site::new(Settings::small())).collect();
     sites.iter().for_each(|site| site.format(&[]));
     let mut engine = Engine::spawn(with_files("$(ulimit -Hn)", &serve(&sites.iter().collect::<Vec<_>>())));
-    engine.wait_until_said("the memory runs out before the tables of all rings are full", 1);
+    engine
+        .wait_until_said("the memory runs out before the tables of all replicas of this process are full", 1);
     assert!(!engine.said().contains("before the tables are full"), "one ring alone is too large");
     engine.stop();
 }
@@ -69,7 +70,7 @@ fn a_ring_goes_on_when_its_new_configuration_is_refused() {
     serves(&mut engine, &second, 1);
     edit(&second, &second.address(), &first.address());
     restart(&engine, &second);
-    engine.wait_until_said("the ring stays as it is", 1);
+    engine.wait_until_said("the replica stays as it is", 1);
     client_of(&second.address()).submit(&[adjust(1, 5)]).expect("an answer");
     assert!(!engine.said().contains("stopping"), "{}", engine.said());
     engine.stop();

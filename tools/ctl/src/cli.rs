@@ -249,11 +249,11 @@ pub struct ListCommand {
     #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
     pub equal: Vec<String>,
 
-    /// Only where the first field of its `order` lies above this; again for the next field
+    /// Only where the first field of its `order` is above this; again for the next field
     #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
     pub after: Vec<String>,
 
-    /// Only where it does not lie above this. A date is the end of that day, in UTC or as in 2026-12-31+01:00
+    /// Only where it is not above this. A date is the end of that day, in UTC or as in 2026-12-31+01:00
     #[arg(long, value_name = "VALUE", requires = "index", allow_negative_numbers = true)]
     pub until: Vec<String>,
 
@@ -431,7 +431,7 @@ pub struct ReplayCommand {
     #[command(flatten)]
     pub at: Data,
 
-    /// Through this slot [default: the last that is known to be chosen]
+    /// Through this slot [default: the last that is known to be committed]
     #[arg(long, value_name = "SLOT", value_parser = slot)]
     pub to: Option<u64>,
 
@@ -451,7 +451,7 @@ pub struct HistoryCommand {
     #[arg(value_name = "DOMAIN/ENTITY")]
     pub entity: String,
 
-    /// Through this slot [default: the last that is known to be chosen]
+    /// Through this slot [default: the last that is known to be committed]
     #[arg(long, value_name = "SLOT", value_parser = slot)]
     pub to: Option<u64>,
 }
@@ -463,7 +463,7 @@ pub struct DigestCommand {
     #[command(flatten)]
     pub at: Data,
 
-    /// After this slot [default: the last that is known to be chosen]
+    /// After this slot [default: the last that is known to be committed]
     #[arg(long, value_name = "SLOT", value_parser = slot)]
     pub to: Option<u64>,
 }
@@ -546,7 +546,8 @@ pub enum Backup {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
-    /// List the backups of a folder, or the bases of an archive and the objects that it lacks
+    /// List the backups of a folder, or an archive's full backups (bases) and the objects that it lacks. The column
+    /// "base of" is the time of each full backup
     List(BackupList),
     /// Read a whole archive, and restore its last slot into a temporary folder (TMPDIR, or /var/tmp)
     Verify(BackupVerify),
@@ -649,7 +650,8 @@ pub struct RestoreCommand {
     /// How many replicas the new cluster has [default: as many as voted in the old one]
     #[arg(long, value_name = "1|3|5", value_parser = voters)]
     pub replicas: Option<u8>,
-    /// The new cluster's id, as restoring its first replica told it, 32 hexadecimal digits [default: drawn at random]
+    /// The new cluster's id, as the first replica's restore printed it, 32 hexadecimal digits
+    /// [default: drawn at random]
     #[arg(long, value_name = "HEX", value_parser = cluster_id)]
     pub cluster: Option<u128>,
 

@@ -98,7 +98,7 @@ pub enum Ended {
     #[error("{0} is not there: name the data directory of a replica, or a backup")]
     NotThere(PathBuf),
     /// It is a file.
-    #[error("{0} is a file: name the directory that a replica's data lies in, or a backup")]
+    #[error("{0} is a file: name the directory that a replica's data is stored in, or a backup")]
     NoDirectory(PathBuf),
     /// It holds no replica, or half of one.
     #[error(fmt = not_a_replica)]

@@ -132,7 +132,7 @@ impl Column {
 
 pub(super) fn undecoded(column: &str, cell: &str) -> String {
     format!(
-        "{} in the column {} has a character that cannot be decoded, perhaps of an old code page. Mend the cell, \
+        "{} in the column {} has a character that cannot be decoded, perhaps of an old code page. Fix the cell, \
          {CODE_PAGE_ADVICE}",
         shown(cell),
         shown(column)

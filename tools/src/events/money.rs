@@ -106,7 +106,7 @@ fn on_side(amount: Exact, is_debit: bool) -> Option<Exact> {
 }
 
 fn both_ways(cell: &str) -> String {
-    format!("{} is a credit with a minus, so the money may have gone either way: mend the cell", shown(cell))
+    format!("{} is a credit with a minus, so the money may have gone either way: fix the cell", shown(cell))
 }
 
 /// What stands before and behind the digits.

@@ -289,7 +289,7 @@ pub enum JournalFault {
     #[error("was used with a newer copy of the data directory")]
     Newer,
     /// The device has failed to save its caches since.
-    #[error("lies on a device that failed to save its caches, or no longer tells whether it did")]
+    #[error("is stored on a device that failed to save its caches, or no longer tells whether it did")]
     FailedSave,
 }
 

@@ -145,7 +145,8 @@ impl fmt::Display for Loss {
             ),
             Loss::Unreadable { at, fault } => write!(
                 f,
-                "log {} can be read to segment {}, offset {} only: {fault}. What was acknowledged last may lie there",
+                "log {} can be read to segment {}, offset {} only: {fault}. What was acknowledged last may be stored \
+                 there",
                 at.log, at.segment, at.offset
             ),
             Loss::WrongBit { at } => write!(f, "the record at {at} has one wrong bit"),
@@ -161,7 +162,7 @@ impl fmt::Display for Loss {
             }
             Loss::Stripe { slot, stripe, named_at } => write!(
                 f,
-                "stripe {} of shard {} is missing; the accept of slot {slot} at {named_at} names it",
+                "batch {} of shard {} is missing; the accept of slot {slot} at {named_at} names it",
                 stripe.hash, stripe.shard
             ),
             Loss::CheckpointHeads { slot, found } => {

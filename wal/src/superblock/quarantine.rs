@@ -164,8 +164,8 @@ impl fmt::Display for Quarantine {
             ),
             QuarantineKind::Replay => write!(
                 f,
-                "{place}: outcomes with digest {expected} were published before the restart, and the same stripe now gives \
-                 {found}"
+                "{place}: outcomes with digest {expected} were published before the restart, and the same batch now \
+                 gives {found}"
             ),
             QuarantineKind::State if expected != found => write!(
                 f,

@@ -47,7 +47,7 @@ impl fmt::Display for Ailment {
                  (dmesg, iostat), and whether its file system is frozen"
             ),
             Ailment::Certificate => f.write_str("new callers and peers refuse its certificate. Renew it"),
-            Ailment::Clocks => f.write_str("no majority of clocks agrees. Mend the time synchronisation"),
+            Ailment::Clocks => f.write_str("no majority of clocks agrees. Fix the time synchronisation"),
             Ailment::NoLeader => f.write_str(
                 "it hears no leader. Start the replicas that are down, free space on those whose disks are full, and \
                  check the network between all of them in both directions",

@@ -101,14 +101,14 @@ pub enum ListRefused {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ListWaits {
     /// So many members wish to vote, which is an even number.
-    #[error("{0} members wish to vote, and a cluster has 1, 3 or 5 voters: add or remove one more")]
+    #[error("{0} members are to vote, and a cluster has 1, 3 or 5 voters: add or remove one more")]
     Even(usize),
     /// This member is needed as a voter.
     #[error("member {0} {1}")]
     Unfit(ReplicaId, Unfit),
     /// The new voters that are fit lie in too few failure domains.
     #[error(
-        "the voters that are fit would lie in {distinct} failure domain(s), and `copies` would be {copies}: start \
+        "the voters that are fit would be in {distinct} failure domain(s), and `copies` would be {copies}: start \
          the others, or give each a failure_domain of its own"
     )]
     Domains {

@@ -46,8 +46,9 @@ fn of_bad_block(location: &RecordLocation, holds: &str, fault: &str, has_peers: 
 
 fn of_refused_copy(peer: ReplicaId) -> String {
     format!(
-        "replica {peer} does not give a record of its checkpoint, and may have a bad block. The take-over asks again, \
-         and prefers another peer: start the replicas that are down. If all replicas have bad blocks, restore a backup"
+        "replica {peer} does not give a record of its checkpoint, and may have a bad block. The state transfer asks \
+         again, and prefers another peer: start the replicas that are down. If all replicas have bad blocks, restore \
+         a backup"
     )
 }
 
@@ -99,15 +100,15 @@ fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String 
         "its event fails, or leaves it due"
     };
     format!(
-        "a timer of {domain} does not end: {why}. Other timers go on. Mend the domain's logic, or change the entity with \
-         an event. The entity is {entity}"
+        "a timer of {domain} does not end: {why}. Other timers go on. Fix the domain's logic, or change the entity \
+         with an event. The entity is {entity}"
     )
 }
 
 fn of_gone_copies(slot: Slot, shard: ShardId) -> String {
     format!(
         "slot {slot}, shard {shard}: too few replicas still keep what its outcomes are to be compared with (they are \
-         kept for one TTL): this replica takes over a newer checkpoint if a peer has one. Otherwise it publishes \
+         kept for one TTL): this replica copies a newer checkpoint if a peer has one. Otherwise it publishes \
          nothing more, and must be rebuilt"
     )
 }
@@ -166,7 +167,7 @@ fn text_of(notice: &Notice) -> String {
         Notice::CheckpointNeeded { from, chosen } => {
             format!(
                 "replica {from} is at slot {chosen} and its log does not reach back to what is missing here; if no \
-                 other does, a checkpoint is taken over"
+                 other does, a state transfer follows"
             )
         }
         Notice::FailureDomains { distinct, copies, sharing } => {
@@ -192,7 +193,8 @@ fn text_of(notice: &Notice) -> String {
         }
         Notice::Rejoin(rejoin) => rejoin.to_string(),
         Notice::TakingOver { .. } => {
-            "what is missing or damaged here cannot be made up from the peers' logs: taking over a checkpoint of one".into()
+            "what is missing or damaged here cannot be made up from the peers' logs: starting a state transfer from \
+             one".into()
         }
         Notice::CopyRefused(peer) => of_refused_copy(*peer),
         Notice::LeaderChanged { leader: Some(_), .. } => "a replica leads".into(),
@@ -212,7 +214,7 @@ fn text_of(notice: &Notice) -> String {
 fn clocks_apart(clocks: &[ClockAhead]) -> String {
     let clocks: Vec<String> = clocks.iter().map(shown).collect();
     format!(
-        "nothing is ordered: no majority of the replicas' clocks agrees. As this replica sees it {}. Mend the time \
+        "nothing is ordered: no majority of the replicas' clocks agrees. As this replica sees it {}. Fix the time \
          synchronisation of those hosts (chronyc tracking), or start the replicas that are missing",
         clocks.join(", ")
     )

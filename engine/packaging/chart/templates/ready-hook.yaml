@@ -37,7 +37,7 @@ spec:
               until {{ $.Values.program }} ctl ready --http {{ join ":7600," $hosts }}:7600; do
                 if [ "$(date +%s)" -ge $deadline ]; then
                   echo "Nothing was changed, because a restart may take the majority down."
-                  echo "Mend that pod first. If this change is its mend, repeat it with --no-hooks, and delete that pod."
+                  echo "Fix that pod first. If this change is the fix, repeat it with --no-hooks, and delete that pod."
                   exit 1
                 fi
                 sleep 2

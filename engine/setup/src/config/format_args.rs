@@ -44,11 +44,11 @@ pub struct FormatArgs {
     #[arg(long, value_name = "COUNT", default_value_t = 16)]
     pub event_entities_max: u32,
 
-    /// Largest stripe in bytes
+    /// Largest batch in bytes
     #[arg(long, value_name = "BYTES", default_value = "2MiB", value_parser = units::bytes)]
     pub stripe_bytes_max: u64,
 
-    /// Largest stripe in events
+    /// Largest batch in events
     #[arg(long, value_name = "COUNT", default_value_t = 8_190)]
     pub stripe_events_max: u32,
 

@@ -63,8 +63,8 @@ impl Catalog {
         let chosen = self.chosen();
         (through > chosen).then(|| {
             format!(
-                "slots {} to {through} were accepted and are not known to be chosen: their events may have been answered. \
-                 A restore includes them, unless you give --to {chosen}",
+                "slots {} to {through} were accepted and are not known to be committed: their events may have been \
+                 answered. A restore includes them, unless you give --to {chosen}",
                 chosen + 1
             )
         })

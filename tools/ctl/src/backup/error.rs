@@ -81,7 +81,7 @@ pub enum BackupError {
     },
     /// Slots that the replica knows to be chosen are damaged in its directory.
     #[error(
-        "{data} is damaged from slot {first} on, and slots through {last} were chosen: a backup of it would lack \
+        "{data} is damaged from slot {first} on, and slots through {last} were committed: a backup of it would lack \
          them. Have the replica run until it has repaired them from its peers, or take the backup of another one"
     )]
     Damaged {
@@ -95,7 +95,7 @@ pub enum BackupError {
     /// The backup itself has lost something.
     #[error(
         "the backup {backup} is damaged, and nothing repairs one: use another, and check the disk (dmesg, SMART) \
-         that this one lies on{}",
+         that this one is stored on{}",
         Loss::lines(losses)
     )]
     Decayed {

@@ -31,7 +31,7 @@ pub(crate) fn events(
         (Point::Slot(after), Some(Point::Slot(to))) | (Point::Time(after), Some(Point::Time(to)))
             if to < after =>
         {
-            return Err(Ended::Usage("--to lies before --after".to_owned()));
+            return Err(Ended::Usage("--to is before --after".to_owned()));
         }
         _ => {}
     }
@@ -54,8 +54,8 @@ pub(crate) fn events(
     aside::say(format_args!("{printed} events, through slot {} at {}", end.slot, Point::Time(end.time.0)));
     if left_out > 0 {
         aside::say(format_args!(
-            "{left_out} more came from sweeps or from ordered sources such as Kafka, which send them again after a restore. \
-             --ordered lists them"
+            "{left_out} more came from backfills or from ordered sources such as Kafka, which send them again after \
+             a restore. --ordered lists them"
         ));
     }
     Ok(Exit::Success)

@@ -83,9 +83,11 @@ impl Lack {
         let others = if *others > 0 { format!(" and {others} more") } else { String::new() };
         let advice = match self.is_misfit {
             true => {
-                "The first id of `equal` lies in another partition than the entity: change or remove each such entity"
+                "The first id of `equal` is in another partition than the entity: change or remove each such entity"
             }
-            false => "Add another index to that kind, because its sweep enters each entity into all of them",
+            false => {
+                "Add another index to that kind, because its backfill enters each entity into all of them"
+            }
         };
         format!("the index `{index}` of {domain} lacks {first}{others}. {advice}")
     }

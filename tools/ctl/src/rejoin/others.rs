@@ -62,7 +62,7 @@ impl Others {
             let Some(alarm) = alarms.and_then(|alarms| alarms.first().copied()) else { return Ok(()) };
             if Instant::now() >= until {
                 return Err(Ended::No(format!(
-                    "nothing was formatted. Mend the members' files first: {alarm}"
+                    "nothing was formatted. Fix the members' files first: {alarm}"
                 )));
             }
             // Nobody tells when a file was read again: whoever waits asks.

@@ -80,9 +80,9 @@ fn odd(found: &[ReplicaSeen]) -> Vec<String> {
             (false, []) => return None,
             (true, []) => "it is quarantined".to_owned(),
             (true, by) => {
-                format!("it is quarantined, and differs by what {} told", tellers(by))
+                format!("it is quarantined, and differs by what {} reported", tellers(by))
             }
-            (false, by) => format!("it differs by what {} told", tellers(by)),
+            (false, by) => format!("it differs by what {} reported", tellers(by)),
         };
         Some(format!("replica {number} is the odd one: {why}"))
     };
@@ -159,9 +159,10 @@ mod tests {
             replica(2, true, 1, json!("slot 7"), "replica 2 differs from replica 0 first in slot 7"),
         ];
         assert_eq!(exit(&seen), Exit::No);
-        let told = "replica 2 is the odd one: it is quarantined, and differs by what replicas 0 and 1 told";
+        let told =
+            "replica 2 is the odd one: it is quarantined, and differs by what replicas 0 and 1 reported";
         assert_eq!(odd(&seen), [told]);
-        let told = "replica 2 is the odd one: it differs by what replica 0 told";
+        let told = "replica 2 is the odd one: it differs by what replica 0 reported";
         assert_eq!(odd(&[seen[0].clone(), replica(2, true, 1, Value::Null, "")]), [told]);
         assert_eq!(tellers(&["0", "1", "3"].map(str::to_owned)), "replicas 0, 1 and 3");
     }

@@ -188,7 +188,7 @@ fn sweeps(seen: &ClusterStatus) -> Vec<String> {
     let current = seen.replicas.iter().filter_map(ReplicaSeen::current);
     let furthest = current.max_by_key(|status| (status.slots.published, status.leads));
     let note = |SweepStatus { domain, version, percent, events, .. }: &SweepStatus| {
-        format!("the sweep of {domain} {version} is under way: {percent} % done, with {events} events")
+        format!("the backfill of {domain} {version} is under way: {percent} % done, with {events} events")
     };
     furthest.iter().flat_map(|status| &status.sweeps).map(note).collect()
 }
@@ -261,7 +261,7 @@ fn notes_of(replica: &ReplicaSeen) -> Vec<String> {
     }
     for (newer, alarm) in last.alarms.iter().rev().enumerate() {
         if newer < ALARMS_SHOWN || alarm.standing {
-            notes.push(format!("replica {number} told: {}", alarms::shown(alarm)));
+            notes.push(format!("replica {number} raised an alarm: {}", alarms::shown(alarm)));
         }
     }
     notes

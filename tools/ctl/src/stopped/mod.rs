@@ -339,8 +339,8 @@ fn ended(replica: &Replica, recovered: &Recovered, to: Option<u64>) -> Result<Ex
         false => "start the replica, which repairs them from its peers, or ask another one's directory",
     };
     Err(Ended::No(format!(
-        "that is not all: slots {first} to {last} are known to be chosen and are damaged in {root}, so what came of them \
-         is not told; {advice}. Through slot {whole} it is whole (--to {whole})"
+        "that is not all: slots {first} to {last} are known to be committed and are damaged in {root}, so what came \
+         of them is not shown; {advice}. Through slot {whole} it is whole (--to {whole})"
     )))
 }
 

@@ -54,7 +54,7 @@ pub(crate) fn replay(
              evaluated again from slot {from} on, as they were published"
         );
         if unsure > 0 {
-            text.push_str(&format!("\n{unsure} more slots are accepted here and not known to be chosen"));
+            text.push_str(&format!("\n{unsure} more slots are accepted here and not known to be committed"));
         }
         found.iter().for_each(|(name, state)| text.push_str(&format!("\n{name}  {}", or_absent(state))));
         text
@@ -77,7 +77,8 @@ pub(crate) fn digest(
     let accepted = recovered.accepted_through;
     if command.to.is_none() && accepted > slot {
         aside::say(format_args!(
-            "assizectl: slots through {accepted} are accepted and not known to be chosen; --to {accepted} includes them"
+            "assizectl: slots through {accepted} are accepted and not known to be committed; --to {accepted} \
+             includes them"
         ));
     }
     let value = json!({"slot": slot.0, "digest": digest.to_string(), "damaged_from": damaged_from(lacking)});

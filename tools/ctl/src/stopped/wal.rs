@@ -232,7 +232,7 @@ fn verify(replica: &Replica, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
             |checkpoint| format!("from the checkpoint after slot {}", checkpoint.at.slot),
         );
         notes.push(format!(
-            "{checkpoint}, accepted through slot {}, known to be chosen through slot {}, {damaged} slots in doubt",
+            "{checkpoint}, accepted through slot {}, known to be committed through slot {}, {damaged} slots in doubt",
             recovered.accepted_through,
             known_chosen(recovered, &replica.agreed)
         ));

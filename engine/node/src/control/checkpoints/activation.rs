@@ -52,7 +52,7 @@ impl Coordinator {
         let failure = if sent_wrong {
             CheckpointFailure::SentWrong { from, reason }
         } else {
-            CheckpointFailure::Part(format!("it could not be taken over: {reason}"))
+            CheckpointFailure::Part(format!("its state transfer failed: {reason}"))
         };
         self.ends.push_back(CheckpointEnd { slot, result: Err(failure) });
         if sent_wrong {

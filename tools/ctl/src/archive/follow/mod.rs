@@ -108,8 +108,8 @@ fn finish(follower: &Follower) -> Result<Exit, Ended> {
     };
     let cause = status.last_error.or(status.damage).map(|cause| format!(" The cause: {cause}"));
     Err(Ended::Archive(format!(
-        "this follower ends behind its replica. Of {}, {lack}. Keep the data directory, and start the replica and the \
-         follower again.{}",
+        "this archiver ends behind its replica. Of {}, {lack}. Keep the data directory, and start the replica and \
+         the archiver again.{}",
         follower.archive.place(),
         cause.unwrap_or_default()
     )))

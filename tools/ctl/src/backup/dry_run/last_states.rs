@@ -55,7 +55,7 @@ enum Swept {
 pub(super) fn try_on(states: &mut Retrace, agreed: &Agreed, rules: &NewRules) -> Result<Vec<String>, Ended> {
     let mut findings = Vec::new();
     if unfinished(states, agreed, rules.old)?.iter().any(|job| matches!(job, Job::Send(_))) {
-        findings.push("A sweep had not ended by then. The rest of it was not tried.".to_owned());
+        findings.push("A backfill had not ended by then. The rest of it was not tried.".to_owned());
     }
     let domain = rules.domain();
     let Some(reach) = domain.reach().filter(|reach| reach.may_misfit() || !reach.sweeps().is_empty()) else {
@@ -63,8 +63,9 @@ pub(super) fn try_on(states: &mut Retrace, agreed: &Agreed, rules: &NewRules) ->
     };
     let sweeps = not_begun(states, agreed, rules)?;
     if sweeps.len() < reach.sweeps().len() {
-        findings
-            .push("A sweep has run before, and would go on where it stopped. It was not tried.".to_owned());
+        findings.push(
+            "A backfill has run before, and would go on where it stopped. It was not tried.".to_owned(),
+        );
     }
     let [mut misfits, mut changes, mut failures]: [Cases; 3] = Default::default();
     let mut events: u64 = 0;
@@ -92,11 +93,12 @@ pub(super) fn try_on(states: &mut Retrace, agreed: &Agreed, rules: &NewRules) ->
         ));
     }
     if let Cases { count: count @ 1.., first } = changes {
-        findings
-            .push(format!("The new sweep would change states with {count} of its {events} events. {first}."));
+        findings.push(format!(
+            "The new backfill would change states with {count} of its {events} events. {first}."
+        ));
     }
     if failures.count > 0 {
-        findings.push(format!("The new sweep would wait at {}{}.", failures.first, failures.and_others()));
+        findings.push(format!("The new backfill would wait at {}{}.", failures.first, failures.and_others()));
     }
     Ok(findings)
 }

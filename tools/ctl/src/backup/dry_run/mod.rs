@@ -61,7 +61,7 @@ pub fn dry_run(
     | (Some(Point::Time(after)), Some(Point::Time(to))) = (period.after, period.to)
         && after >= to
     {
-        return Err(Ended::Usage("--after must lie before --to".to_owned()));
+        return Err(Ended::Usage("--after must be before --to".to_owned()));
     }
     let mut dry_run = DryRun::new(module);
     let mut told = Instant::now();

@@ -131,7 +131,7 @@ impl<'a, 'b> Host<'a, 'b> {
         ended.expect("nothing waits here").map_err(|halt| match (self.failure.take(), halt) {
             (Some(failure), _) => failure,
             (None, Halt::Failed(why)) => {
-                Ended::No(format!("a sweep cannot go on: {why}. Nothing was restored"))
+                Ended::No(format!("a backfill cannot go on: {why}. Nothing was restored"))
             }
             (None, halt) => unreachable!("only a replica says {halt:?}"),
         })

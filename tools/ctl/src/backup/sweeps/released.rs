@@ -102,8 +102,8 @@ impl Released {
                 };
                 self.findings.extend(why.map(|why| {
                     format!(
-                        "0.4.0 has left the sweep of {} unfinished, and {why}. So some entities may get its event twice. \
-                         Restore a slot before or after that sweep, or check them",
+                        "0.4.0 has left the backfill of {} unfinished, and {why}. So some entities may get its event \
+                         twice. Restore a slot before or after that backfill, or check them",
                         in_words(offline.states, logic)
                     )
                 }));

@@ -243,7 +243,7 @@ impl Choice {
             if event.weight() > agreed.stripe_events_max as usize
                 || events.len() as u64 > agreed.stripe_bytes_max / 2
             {
-                return Err(self.refuse(*line, "it is too large for this cluster's stripes"));
+                return Err(self.refuse(*line, "it is too large for this cluster's batches"));
             }
             let position = Position { shard: agreed.routing().shard_of_key(*key), ..undone.position };
             all.push(Logged { position, events, outcomes: Vec::new(), ..*undone });
@@ -346,6 +346,6 @@ const NO_PLACE: &str = "it has no \"origin\" with a \"position\", and neither ha
     it replaces with --without";
 const CHANGED: &str = "its event is not the one that the log has at its position. --without takes lines as `backup \
     events` wrote them, and --corrected takes corrected ones";
-const OF_SWEEP: &str = "a sweep has sent its event, and an undo runs each sweep anew. Leave the line out, or end \
+const OF_SWEEP: &str = "a backfill has sent its event, and an undo runs each backfill anew. Leave the line out, or end \
     before that publish with --to";
 const OF_THIS_CLUSTER: &str = "Take the lines from `backup events` of the cluster that you restore";

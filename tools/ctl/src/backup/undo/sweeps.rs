@@ -181,8 +181,8 @@ impl Running {
             None => Default::default(),
         };
         Err(Ended::No(format!(
-            "after this undo the sweep of {version}{since} is stuck: {why}. Nothing was restored. Keep or correct the \
-             events that have changed that entity{or_end}"
+            "after this undo the backfill of {version}{since} is stuck: {why}. Nothing was restored. Keep or correct \
+             the events that have changed that entity{or_end}"
         )))
     }
 

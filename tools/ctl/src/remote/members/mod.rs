@@ -65,7 +65,7 @@ pub(crate) fn members(command: &MembersCommand, printer: &mut Printer<'_>) -> Re
         printer.answer(&view.list, || view.text())?;
     } else if !are_gone(&view) {
         return Err(Ended::No(format!(
-            "the wish is recorded, and the cluster goes on working towards it: {}",
+            "the pending change is recorded, and the cluster goes on working towards it: {}",
             view.waits()
         )));
     }
@@ -92,7 +92,7 @@ fn check_first_may_go(viewer: &mut Viewer, view: View, change: &Change) -> Resul
     let view: View =
         wait(viewer, view, Some(FILE_READ_WITHIN), |view| alarm(view).is_none(), &mut |_| Ok(()))?;
     match alarm(&view) {
-        Some(text) => Err(Ended::No(format!("member 0 stays until its file is mended: {text}"))),
+        Some(text) => Err(Ended::No(format!("member 0 stays until its file is fixed: {text}"))),
         None => Ok(view),
     }
 }

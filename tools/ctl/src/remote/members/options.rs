@@ -12,7 +12,7 @@ pub struct MembersCommand {
     /// Which cluster.
     #[command(flatten)]
     pub at: Where,
-    /// Wait until every member has the role that is wished for it
+    /// Wait until every member has its requested role
     #[arg(long, global = true)]
     pub watch: bool,
     /// Go ahead though the cluster then survives or promises less, or may lose the only copy of something
@@ -65,7 +65,7 @@ pub enum Change {
         #[arg(value_name = "HOST:PORT")]
         address: String,
     },
-    /// Raise a capacity, or change the TTL or copies
+    /// Raise a capacity, or change the TTL or the number of matching replicas (copies)
     #[command(group = clap::ArgGroup::new("parameter").required(true).multiple(true))]
     Set {
         /// The entities that one shard holds, such as 20M, or `unlimited`

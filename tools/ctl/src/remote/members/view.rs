@@ -137,8 +137,8 @@ impl View {
         let waits: String =
             if self.is_fulfilled() { String::new() } else { format!("\nwaiting: {}", self.waits()) };
         format!(
-            "list {}: copies {}, survives the loss of {} voter(s); a shard holds {} entities, and {} keys that live \
-             for {ttl}\n{}{warnings}{waits}",
+            "membership version {}: copies {}, survives the loss of {} voter(s); a shard holds {} entities, and {} \
+             keys that live for {ttl}\n{}{warnings}{waits}",
             list.list,
             list.copies,
             list.survives,

@@ -429,7 +429,7 @@ impl<'a, 'p> Report<'a, 'p> {
         }
         if let Some(line) = self.stopped_at.filter(|_| self.told() < self.progress.count) {
             aside::say(format_args!(
-                "assizectl: stopped at line {line}, because that row could not get its date behind later ones. Mend the \
+                "assizectl: stopped at line {line}, because that row could not get its date behind later ones. Fix the \
                  cause, and repeat the command with --retry-rejected. If it is declined for good, book it under \
                  another id first, and then pass over its row with --skip COLUMN=TEXT. --keep-going passes over all"
             ));

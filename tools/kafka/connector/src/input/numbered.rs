@@ -119,7 +119,7 @@ fn queue(
                     && queued.bad_run as usize + ahead.count() >= run_max as usize
                 {
                     let why = format!(
-                        "{run_max} records in a row are bad. The next is offset {}: {reason}. Mend the settings, raise \
+                        "{run_max} records in a row are bad. The next is offset {}: {reason}. Fix the settings, raise \
                          `bad_in_a_row_max`, or pass them with `assize kafka move`",
                         record.offset()
                     );

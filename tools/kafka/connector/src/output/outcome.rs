@@ -91,7 +91,7 @@ pub(super) fn each_of_stripe(
     mut each: impl FnMut(&Line<'_>) -> Result<(), Failure>,
 ) -> Result<bool, Failure> {
     let unreadable = |error: &dyn std::fmt::Display| {
-        Failure::from(format!("a replica has sent what is no stripe: {error}"))
+        Failure::from(format!("a replica has sent an invalid batch: {error}"))
     };
     let (stripe, _) = PublishedStripe::parse(bytes).map_err(|error| unreadable(&error))?;
     let (mut rest, mut touched, mut submitters) =
