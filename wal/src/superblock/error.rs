@@ -52,7 +52,7 @@ pub enum SuperblockError {
     /// Both copies are damaged, or contradict each other.
     #[error(
         "the superblock cannot be trusted (copy 0 is {}; copy 1 is {}): this replica's promises are unknown, so \
-         it must not start from this directory; restore it as a new cluster",
+         it must not start from this directory; rejoin with an empty one, or restore a backup if it has no peers",
         copies[0],
         copies[1]
     )]
