@@ -60,8 +60,7 @@ ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "frozen", "requests", "re
 ONCE |= {"ages", "tpcc_ages"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "absence", "replacement", "restoration", "flood", "sweep"], "--bins --example applications")
-BUILDS |= dict.fromkeys(["ages", "tpcc_ages"], BUILDS["ledger"])
-BUILDS |= dict.fromkeys(["modules", "looping", "typescript", "trying"], "--bins --example applications --features compiler")
+BUILDS |= dict.fromkeys(["ages", "tpcc_ages", "modules", "looping", "typescript", "trying"], BUILDS["ledger"])
 
 Results = dict[tuple[str, bool], list[Figures]]
 """By case, and whether it is of the other build."""

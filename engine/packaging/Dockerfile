@@ -8,7 +8,7 @@ WORKDIR /assize
 # With .git the programs know their commit. Without it, give --build-arg ASSIZE_COMMIT.
 COPY . .
 ARG ASSIZE_COMMIT
-RUN cargo build --profile dist --locked --bins --features kafka,compiler
+RUN cargo build --profile dist --locked --bins --features kafka
 # The interpreter for `assize new --typescript`. A replica needs none, and that command says so if it is missing.
 RUN mkdir /share && { apt-get update && apt-get install -y --no-install-recommends clang lld wasi-libc libclang-rt-dev-wasm32 \
     && tools/typescript/interpreter/build /share/quickjs.wasm || echo "warning: this image cannot start projects in TypeScript"; }

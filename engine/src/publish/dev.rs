@@ -47,7 +47,7 @@ pub(crate) fn dev(command: &DevCommand, domains: DomainRegistry) -> Result<(), F
     if !assize_module::HAS_COMPILER {
         aside::say(
             "assize: this program interprets rules. With the compiler they run many times faster: \
-             install the Debian package, or build with `--features compiler`",
+             build it without `--no-default-features`",
         );
     }
     cluster.meet()?;
