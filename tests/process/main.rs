@@ -32,14 +32,22 @@
 //! | `load.rs` | clients that keep the same keys through restarts, and remember every answer |
 //! | `decay.rs` | damage to the segments of a running replica |
 //! | `raw.rs` | the protocol by hand, without manners |
+//!
+//! The files that take longest need `--features long`, which `.ci/run` and `tests/sweep` give.
+
+// Without those files, some helpers have no caller.
+#![cfg_attr(not(feature = "long"), allow(dead_code, unused_imports))]
 
 mod answers;
 mod applications;
+#[cfg(feature = "long")]
 mod archive;
 mod bad_input;
 mod bad_manners;
+#[cfg(feature = "long")]
 mod bounded;
 mod capacity;
+#[cfg(feature = "long")]
 mod checkpoints;
 mod cluster;
 mod crash;
@@ -61,13 +69,17 @@ mod journal;
 mod load;
 mod machines;
 mod memory;
+#[cfg(feature = "long")]
 mod metrics;
 mod modules;
+#[cfg(feature = "long")]
 mod outcomes;
 mod quarantine;
 mod raw;
+#[cfg(feature = "long")]
 mod released;
 mod replay;
+#[cfg(feature = "long")]
 mod rings;
 mod schemas;
 mod secure;

@@ -2,7 +2,8 @@
 //! run in a folder outside of this workspace, and what they print is compared with what the pages show.
 //!
 //! What is not as on the page: ports, which are free ones; nothing is fetched, so that dependencies have the versions
-//! that this workspace has; and for the README, the script `cargo` in this folder stands in for Cargo.
+//! that this workspace has; an author's program has no compiler for modules; and for the README,
+//! the script `cargo` in this folder stands in for Cargo.
 
 mod page;
 mod terminal;
@@ -128,10 +129,12 @@ fn carry_out(steps: Vec<Step>, place: &Place, port: u16) {
                 fs::write(&path, edited).expect("editing the domain");
                 continue;
             }
-            Step::Run { script, output } if script.starts_with("assize new") => (
-                output,
-                run(&format!("PATH={}/target/debug:$PATH\n{script}", place.folder.display()), &place.both),
-            ),
+            Step::Run { script, output } if script.starts_with("assize new") => {
+                let script = format!("PATH={}/target/debug:$PATH\n{script}", place.folder.display());
+                let printed = run(&script, &place.both);
+                leave_compiler_out(&place.folder);
+                (output, printed)
+            }
             Step::Demo { script } => {
                 demo = Some(Demo::start(&here(&script), &place.folder));
                 continue;
@@ -150,6 +153,14 @@ fn carry_out(steps: Vec<Step>, place: &Place, port: u16) {
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
     assert!(demo.is_none(), "the page stops its demo");
+}
+
+/// It would take minutes to build once more. This is also the only check of a program without it.
+fn leave_compiler_out(folder: &Path) {
+    let path = folder.join("Cargo.toml");
+    let manifest = fs::read_to_string(&path).expect("the author's manifest");
+    let (before, after) = manifest.split_once("\nassize = { ").expect("the engine as a dependency");
+    fs::write(&path, format!("{before}\nassize = {{ default-features = false, {after}")).expect("editing it");
 }
 
 fn read_page(path: &str) -> String {

@@ -19,12 +19,15 @@
 //! | `resharding.rs` | a restore to another number of shards |
 //! | `undo.rs` | an undo across a switch that sweeps |
 
+#[cfg(feature = "long")]
 mod audit;
 mod bookkeeper;
 mod books;
 mod cores;
+#[cfg(feature = "long")]
 mod history;
 mod invoices;
+#[cfg(feature = "long")]
 mod joining;
 mod pages;
 mod queries;
@@ -32,6 +35,7 @@ mod reach;
 mod readers;
 pub(crate) mod resharding;
 mod retries;
+#[cfg(feature = "long")]
 mod sweeps;
 mod timers;
 mod transactions;

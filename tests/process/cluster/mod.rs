@@ -32,30 +32,43 @@
 //! 100000).
 
 mod addresses;
+#[cfg(feature = "long")]
 mod deadly;
 mod devices;
+#[cfg(feature = "long")]
 mod disks;
+#[cfg(feature = "long")]
 mod engine_version;
 mod health;
 mod http;
 mod kills;
+#[cfg(feature = "long")]
 mod leadership;
+#[cfg(feature = "long")]
 mod lost_disk;
 mod model;
 pub(crate) mod namespaces;
+#[cfg(feature = "long")]
 mod network;
+#[cfg(feature = "long")]
 mod partitions;
 mod places;
 mod proxy;
 mod published_ports;
 pub(crate) mod released;
 mod replicas;
+#[cfg(feature = "long")]
 mod rolling;
+#[cfg(feature = "long")]
 mod set_back;
 mod steady;
+#[cfg(feature = "long")]
 mod stopped;
+#[cfg(feature = "long")]
 mod taken_over;
+#[cfg(feature = "long")]
 mod two_domains;
+#[cfg(feature = "long")]
 mod upgrade;
 
 pub(crate) use devices::telemetry;

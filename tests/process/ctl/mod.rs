@@ -21,7 +21,9 @@ mod asking;
 pub(crate) mod backup;
 mod damaged;
 mod import;
+#[cfg(feature = "long")]
 mod members;
+#[cfg(feature = "long")]
 mod rejoin;
 mod restored;
 mod running;

@@ -1,5 +1,6 @@
 //! A cluster that is old and busy heals by itself (E1 to E16).
 
+#[cfg(feature = "long")]
 mod backups;
 mod bad_blocks;
 pub(crate) mod limits;

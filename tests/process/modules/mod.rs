@@ -1,12 +1,15 @@
 //! Rules that are published to stock replicas. The module is `tests/modules/`.
 
 mod cluster;
+#[cfg(feature = "long")]
 mod dry_run;
 mod http;
 mod items;
+#[cfg(feature = "long")]
 mod limits;
 mod sweeps;
 mod tools;
+#[cfg(feature = "long")]
 mod undo;
 
 use std::io::Write;

@@ -13,9 +13,11 @@
 
 mod doors;
 mod failover;
+#[cfg(feature = "long")]
 mod members;
 mod requests;
 mod rights;
+#[cfg(feature = "long")]
 mod rotation;
 mod strangers;
 mod users;
