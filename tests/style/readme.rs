@@ -97,7 +97,8 @@ fn every_page_is_in_the_manual_and_in_its_index() {
     let is_found = |path: &str| match path.strip_prefix("engine/docs/") {
         Some(page) => page == "README.md" || index.contains(&format!("]({page})")),
         // The clients are packages, and take their pages along.
-        None => path == "README.md" || path == "bench/README.md" || path.starts_with("tools/client"),
+        None if path.starts_with("tools/client") => true,
+        None => ["README.md", "bench/README.md", "bench/results/README.md"].contains(&path),
     };
     let lost = tree::files(".md").into_iter().filter(|page| !is_found(&page.path));
     report(

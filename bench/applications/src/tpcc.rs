@@ -1,4 +1,4 @@
-//! The five transactions of TPC-C 5.11, each as one event or query. `speed.md` in the manual lists the differences.
+//! The five transactions of TPC-C 5.11, each as one event or query. `bench/README.md` lists the differences.
 #![allow(missing_docs, clippy::large_enum_variant, reason = "the specification describes the fields")]
 
 use assize_typed::*;
