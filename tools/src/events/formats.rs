@@ -5,7 +5,7 @@ use std::io::{Read, Seek};
 use calamine::{DataRef, NumberFormat, Xlsx, XlsxError};
 
 use super::layout::Position;
-use super::money::{is_currency, is_debit, is_symbol};
+use super::money::{REVERSED, is_currency, is_debit, is_symbol};
 
 /// Those of one sheet.
 #[derive(Default)]
@@ -47,17 +47,24 @@ impl Formats {
 
 fn words_of(format: &NumberFormat) -> String {
     let shown = literals(&format.format_code);
-    let positive = shown.split(';').next().unwrap_or_default();
+    let (positive, negative) = shown.split_once(';').unwrap_or((&shown, ""));
     // A format with a part for negative numbers shows the stored sign.
     let has_one_part = !shown.contains(';');
+    let has_side = |part: &str, debit: bool| words_in(part).any(|word| is_debit(word) == Some(debit));
+    if !has_one_part && (has_side(positive, true) || has_side(negative, false)) {
+        return format!(" {REVERSED}");
+    }
     // The `$` of a built-in format stands for the currency of whoever opens the workbook.
     let is_built_in = format.format_id.is_some_and(|id| id < FIRST_OWN_FORMAT);
-    let words = positive.split(|c: char| !c.is_alphabetic() && !is_symbol(c));
     let counts = |word: &&str| match is_debit(word) {
         Some(_) => has_one_part,
         None => is_currency(word) && !(is_built_in && *word == "$"),
     };
-    words.filter(counts).flat_map(|word| [" ", word]).collect()
+    words_in(positive).filter(counts).flat_map(|word| [" ", word]).collect()
+}
+
+fn words_in(part: &str) -> impl Iterator<Item = &str> {
+    part.split(|c: char| !c.is_alphabetic() && !is_symbol(c))
 }
 
 /// A format's code without its quotes, colours, conditions and padding.

@@ -6,6 +6,9 @@ use super::cells::{Decimal, has_exponent, number};
 use super::exact::Exact;
 use crate::shown::shown;
 
+/// Stands behind a workbook's number whose format takes a debit for positive. A statement's debit is negative.
+pub(super) const REVERSED: &str = "(positive is Dr)";
+
 /// What a cell says.
 pub(super) struct Money<'a> {
     pub(super) amount: Exact,
@@ -53,6 +56,13 @@ impl Sides {
 pub(super) fn money(cell: &str, decimal: Option<Decimal>) -> Result<Option<Money<'_>>, String> {
     if let Some(amount) = number(cell, decimal)? {
         return Ok(Some(Money { amount, currency: None }));
+    }
+    if cell.ends_with(REVERSED) {
+        return Err(format!(
+            "{} shows the other side than its stored sign. Save the sheet as CSV to send the sides that it shows, \
+             or remove the number format to send the signs",
+            shown(cell)
+        ));
     }
     let Some(last) = cell.rfind(|c: char| c.is_ascii_digit()) else { return Ok(None) };
     let mut first = cell.find(|c: char| c.is_ascii_digit()).unwrap_or(last);

@@ -45,8 +45,8 @@ pub enum CopyReport {
 pub enum SuperblockError {
     /// The directory was never formatted.
     #[error(
-        "the data directory holds no superblock: format it first, or name the right one. If a restore into it was \
-         cut off, repeat that instead"
+        "the data directory holds no superblock: name the right one, or run `assize format` for a new cluster. If this \
+         disk replaces a lost one, run `assizectl rejoin`. If a restore into it was cut off, repeat that"
     )]
     NotFormatted,
     /// Both copies are damaged, or contradict each other.

@@ -37,7 +37,7 @@ impl fmt::Display for RejoinNotice {
         write!(
             f,
             "this replica rejoins with an empty disk and has no vote: {needed} other replicas that have one must tell what \
-             they promised and accepted (told so far: {who}), and everything through slot {accepted} must be here; it has \
+             they promised and accepted (heard from: {who}), and everything through slot {accepted} must be here; it has \
              slot {chosen}"
         )
     }

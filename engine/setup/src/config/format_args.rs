@@ -14,7 +14,7 @@ pub struct FormatArgs {
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub replicas: u8,
 
-    /// Equal digests that release an outcome [default: 1 for one replica, else a majority]
+    /// How many replicas must compute the same outcome before it is answered [default: a majority]
     #[arg(long, value_name = "N")]
     pub copies: Option<u8>,
 

@@ -3,13 +3,15 @@
 use std::io::{Cursor, Write};
 
 /// Those of the styles from 3 on. Style 2 is the built-in format for accounting.
-const FORMATS: [&str; 6] = [
+const FORMATS: [&str; 8] = [
     r#"""0.00" Dr""#,
     r#"0.00\ \C\r"#,
-    r#"0.00" Dr";0.00" Cr""#,
+    r#"0.00" Cr";0.00" Dr""#,
     r#"#,##0.00\ [$€-407];[Red]\-#,##0.00\ [$€-407]"#,
     r#"_-"£"* #,##0.00_-;\-"£"* #,##0.00_-"#,
     r#"0" kg"_€"#,
+    r#"0.00" Dr";0.00" Cr""#,
+    r#"0.00;0.00" Cr""#,
 ];
 
 /// An xlsx with these sheets, each a name and its XML. `more` stands at the end of the workbook's own part.

@@ -66,6 +66,9 @@ fn u37_a_number_has_the_side_and_the_currency_that_its_format_shows() {
     assert_eq!(paid(&sides, "--scale=Sum=100"), ["-150 null", "200 null"]);
     let as_stored = book(&["Sum", "1^5", "-2^5", "3^2", "4^8"], &[]);
     assert_eq!(paid(as_stored, "--scale=Sum=100"), ["100 null", "-200 null", "300 null", "400 null"]);
+    for row in payments(book(&["Sum", "5^9", "-5^9", "-5^10"], &[]), "--scale=Sum=100") {
+        is_refused(&row, &["other side than its stored sign"]);
+    }
     let two = payments(book(&["Sum", "-1.125^6", "2^7"], &[]), "--scale=Sum=1000;--text=Sum");
     assert_eq!(two[0], Ok(json!({"amount": "-1125", "currency": "EUR"})));
     is_refused(&two[1], &["another currency"]);
