@@ -47,7 +47,7 @@ pub(crate) fn dev(command: &DevCommand, domains: DomainRegistry) -> Result<(), F
     if !assize_module::HAS_COMPILER {
         aside::say(
             "assize: this program interprets rules. With the compiler they run many times faster: \
-             build it without `--no-default-features`",
+             build it with its default features",
         );
     }
     cluster.meet()?;

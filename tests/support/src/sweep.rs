@@ -1,4 +1,4 @@
-//! How many cases a long test runs. Every test runs each time.
+//! How many cases a long test runs.
 //! `engine/docs/internals/contributing.md` has the table.
 
 /// Whether [`counted_cases`] are all: with `CI` or `ASSIZE_SWEEP` set.
