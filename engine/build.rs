@@ -13,7 +13,7 @@ const WHOLE: [(&str, &str); 4] = [
     ("imports", "shards/typed/imports"),
 ];
 
-const SOURCES: [&str; 7] = [".rs", ".toml", ".ts", ".json", ".c", ".h", "/build"];
+const SOURCES: [&str; 8] = [".rs", ".toml", ".ts", ".json", ".c", ".h", ".inc", "/build"];
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");

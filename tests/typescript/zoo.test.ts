@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import { sandbox } from "@assize/rules/sandbox";
 
+import { REGION_BYTES } from "./probes/statements.js";
 import type zoo from "./zoo.js";
 
 const open = () => sandbox<typeof zoo>("test/zoo.ts");
@@ -103,6 +104,18 @@ await test("z17_rules_scan_attempt_and_make_ids", async () => {
     await box.submit({ greet: { pen: "7", name: "Zo\u00eb" } });
     assert.equal((await box.get("guest", "Zo\u00eb"))?.visits, 255);
     await assert.rejects(box.submit({ greet: { pen: "7", name: "" } }), { reason: "wrong_id" });
+});
+
+await test("z37_tx_gives_the_same_wherever_the_region_ends", async () => {
+    const box = await withPen();
+    await box.submitAll([5, -1, 9, 5].map((price, number) => ({ bid: { bid: `1:${number}`, price } })));
+    const before = await penOf(box);
+    const states = [HIGHEST.large.map(String), HIGHEST.moods.toReversed(), UUID, true, true, [5, 5, -1]];
+    for (let left = 0; left < 16_000; left += 24) {
+        assert.equal(await box.submit({ crowd: { pen: "7", bid: "1:0", taken: REGION_BYTES - left } }), JSON.stringify([states, true]));
+    }
+    assert.deepEqual(await penOf(box), before);
+    assert.deepEqual(await box.submitAll([1, 0, 1].map((way) => ({ branch: { pen: "7", way } }))), ["3", "9", "9"]);
 });
 
 await test("z17_timers_and_sweeps_get_each_form_of_id", async () => {

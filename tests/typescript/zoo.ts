@@ -44,6 +44,8 @@ const app = domain("zoo", {
         greet: reach({ pen: t.id("pen"), name: t.text(20) }),
         count: { pen: t.id("pen") },
         name: { guest: t.id("named"), other: t.verbatim(36) },
+        crowd: reach({ pen: t.id("pen"), bid: t.id("bid"), taken: t.u32 }),
+        branch: { pen: t.id("pen"), way: t.u8 },
     },
     response: t.option(t.text(900)),
     reasons: ["closed"],
@@ -129,6 +131,32 @@ export default app.rules(
             return String(tx.update(guest, (it) => (it.visits = tx.get(pen).small[0])).visits);
         },
         name: (tx, { guest, other }) => `${app.key(guest).name} ${tx.create(guest, { other }).other}`,
+        crowd(tx, { pen, bid, taken }) {
+            const padding = new ArrayBuffer(taken);
+            const before = tx.get(pen);
+            const after = tx.update(pen, (it) => {
+                it.moods = [...before.moods].reverse();
+                tx.attempt(() => tx.reject("closed"));
+            });
+            const ids = [...tx.scan("bid", "best", { market: 1 }, { after: { price: 9, number: 2 } })];
+            const prices = ids.map((id) => tx.update(id, (it) => (it.until = null)).price);
+            const states = [before.large, after.moods, after.label, Object.isFrozen(after.small), ids.includes(bid), prices];
+            tx.update(pen, (it) => it.moods.reverse());
+            return JSON.stringify([states, padding.byteLength === taken], (_, it: unknown) => (typeof it === "bigint" ? String(it) : it));
+        },
+        // A statement drops the result, and so does the end of this `switch`.
+        branch(tx, { pen, way }) {
+            const changed = () => {
+                switch (way) {
+                    case 0:
+                        return tx.update(pen, (it) => (it.age = 9));
+                    default:
+                        return tx.get(pen);
+                }
+            };
+            tx.get(pen);
+            return String(changed().age);
+        },
         count: () => [++calls, isInteger("12"), recur(30), divide(5n, 2n), divide(-5n, 2n), divide(5n, -2n), divide(4n, 3n)].join(" "),
     },
     {
