@@ -17,7 +17,8 @@ pub struct Grain {
     pub group_keys: u32,
     /// A shard asks for a checkpoint after it has loaded or newly changed so many entities (G21).
     pub checkpoint_entities: u32,
-    /// It also asks after so much work in held turns. A run counts 4, and 1 for each entity that it uses (G21).
+    /// It also asks after so much work. A run in a held turn counts 4, and 1 for each entity that it uses. Each 64
+    /// units of fuel count 1 (G21).
     pub checkpoint_work: u32,
     /// A shard whose domains reach turns to runs at so many entities, so that its checkpoints stay short (G28).
     pub whole_entities: u32,

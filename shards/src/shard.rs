@@ -148,7 +148,6 @@ pub struct Shard {
     counters: Counters,
     delays: Delays,
     pub(crate) effort: Effort,
-    fuel_spent: u64,
 }
 
 impl Shard {
@@ -214,7 +213,7 @@ impl Shard {
     /// The fuel that modules have spent here for slots.
     #[must_use]
     pub fn fuel_spent(&self) -> u64 {
-        self.fuel_spent
+        self.store.entities.cache.counts.fuel
     }
 
     /// Where an entity is if it exists.
@@ -290,7 +289,6 @@ impl Shard {
             counters: Counters::default(),
             delays: Delays::default(),
             effort: Effort::default(),
-            fuel_spent: 0,
         }
     }
 
@@ -416,7 +414,9 @@ impl Shard {
         };
         let fuel = self.rules.fuel();
         let done = self.take_step(work, events.saturating_mul(pace)).max(fuel.as_work() as u32);
-        self.fuel_spent += if work.is_query() { 0 } else { fuel.spent() };
+        if fuel.spent() > 0 && !work.is_query() {
+            self.store.count_fuel(fuel.spent());
+        }
         self.send_rows();
         self.advance();
         done.div_ceil(pace).max(1)

@@ -8,6 +8,8 @@ pub(crate) const UNSAFE_FILES: &[&str] = &[
     "shards/module/src/runtime/context.rs",
     // The compiler's process begins before `main`, and its parent loads the machine code.
     "shards/module/src/runtime/child.rs",
+    "shards/module/src/runtime/machine.rs",
+    "shards/module/src/runtime/shared.rs",
     "bench/src/echo/ring.rs",
     "bench/src/kernel.rs",
     // Counts allocations: a global allocator is an unsafe trait.

@@ -1,5 +1,6 @@
 //! The thread that loads modules for the cores, and for all other threads of the replica.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use assize_gate::LiveDomains;
@@ -21,6 +22,7 @@ pub(super) enum Job {
 pub(super) struct Loading {
     pub(super) line: Arc<Line>,
     pub(super) runtime: Runtime,
+    pub(super) machine_code: PathBuf,
     pub(super) domains: LiveDomains,
     pub(super) board: Arc<Board>,
     pub(super) sweeps: Sweeps,
@@ -33,9 +35,10 @@ impl Loading {
         let share = assize_setup::memory().map_or(u64::MAX, |bytes| bytes / 4);
         let most = CompilerLimits::MOST;
         let limits = CompilerLimits { memory_bytes: most.memory_bytes.min(share), ..most };
-        let mut loader = Loader::new(self.runtime).within(limits, |logic, why| {
-            tracing::warn!(code = %"module-interpreted", %logic, why, "a module stays interpreted");
-        });
+        let mut loader =
+            Loader::new(self.runtime).storing_in(self.machine_code.clone()).within(limits, |logic, why| {
+                tracing::warn!(code = %"module-interpreted", %logic, why, "a module stays interpreted");
+            });
         for job in jobs {
             match job {
                 // A failure counts only once the version is wanted. It may have been removed already.

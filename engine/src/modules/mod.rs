@@ -40,6 +40,7 @@ impl Modules {
         let loading = Loading {
             line: Arc::clone(&line),
             runtime,
+            machine_code: config.data_directory.join("machine-code"),
             domains: domains.clone(),
             board: Arc::clone(&replica.board),
             sweeps: sweeps.clone(),

@@ -1,5 +1,6 @@
 //! Makes the registry for the versions that are in force, from the replica's own entities (Z7).
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use assize_domain::modules::{CATALOG, ReadCatalog, Reply, Request};
@@ -16,6 +17,7 @@ pub struct Loader {
     runtime: Runtime,
     limits: CompilerLimits,
     tell_interpreted: fn(LogicVersion, &str),
+    machine_code: Option<PathBuf>,
     /// The version that was loaded last. A switch to it takes no time.
     last: Option<(Record, Arc<dyn Domain>)>,
 }
@@ -41,13 +43,25 @@ impl Loader {
     /// One that has loaded nothing.
     #[must_use]
     pub fn new(runtime: Runtime) -> Loader {
-        Loader { runtime, limits: CompilerLimits::MOST, tell_interpreted: |_, _| {}, last: None }
+        Loader {
+            runtime,
+            limits: CompilerLimits::MOST,
+            tell_interpreted: |_, _| {},
+            machine_code: None,
+            last: None,
+        }
     }
 
     /// The same with these limits. `tell_interpreted` hears why the compiler has given a module up.
     #[must_use]
     pub fn within(self, limits: CompilerLimits, tell_interpreted: fn(LogicVersion, &str)) -> Loader {
         Loader { limits, tell_interpreted, ..self }
+    }
+
+    /// The same with a folder of its own for machine code, which then outlasts this process (Z38).
+    #[must_use]
+    pub fn storing_in(self, folder: PathBuf) -> Loader {
+        Loader { machine_code: Some(folder), ..self }
     }
 
     /// `domains` with the catalog, and with each of these versions that is a module. A module goes before a version of
@@ -96,7 +110,7 @@ impl Loader {
         let code = read_blob(replica, &record.code).await?.ok_or_else(damaged)?;
         let code = Loaded::of(code, self.runtime).map_err(failed)?;
         let tell = self.tell_interpreted;
-        code.compile_soon(self.limits, move |why| tell(logic, why));
+        code.compile_soon(self.limits, self.machine_code.clone(), move |why| tell(logic, why));
         let module: Arc<dyn Domain> = Arc::new(types.domain(logic.version, Some(code)));
         self.last = Some((record, Arc::clone(&module)));
         Ok(Some(module))

@@ -11,7 +11,8 @@ pub(super) struct Done {
     changed: u64,
     /// Those that they have used, and that a start would not load (G31).
     unwarmed: u64,
-    held_work: u64,
+    /// That of held turns and of modules.
+    work: u64,
     full_merges: u64,
 }
 
@@ -22,7 +23,7 @@ impl Done {
             loaded: counts.claimed_loads,
             changed: counts.newly_changed,
             unwarmed: counts.unwarmed,
-            held_work: counts.held_work,
+            work: counts.held_work + counts.fuel / FUEL_OF_WORK,
             full_merges: entities.runs.compaction.ended_full,
         }
     }
@@ -32,7 +33,7 @@ impl Done {
             loaded: self.loaded - before.loaded,
             changed: self.changed - before.changed,
             unwarmed: self.unwarmed - before.unwarmed,
-            held_work: self.held_work - before.held_work,
+            work: self.work - before.work,
             full_merges: self.full_merges - before.full_merges,
         }
     }
@@ -44,7 +45,12 @@ impl Done {
             false => self.loaded.max(self.changed),
         };
         let of_reads = 100 * reads / u64::from(grain.checkpoint_entities);
-        of_reads.max(100 * self.held_work / u64::from(grain.checkpoint_work))
+        of_reads.max(100 * self.work / u64::from(grain.checkpoint_work))
+    }
+
+    /// Whether its work alone asks for a checkpoint.
+    pub(super) fn is_much_work(self, grain: &Grain) -> bool {
+        self.work >= grain.checkpoint_work.into()
     }
 
     /// Whether a checkpoint after this would let the log of runs give up segments, or a full merge begin.
@@ -59,3 +65,6 @@ impl Done {
 
 /// The reads of a claim are under way together. Those of a held turn overlap far less.
 const HELD_READ_WEIGHT: u64 = 4;
+
+/// So much fuel takes about as long as a unit of work in a held turn.
+const FUEL_OF_WORK: u64 = 64;

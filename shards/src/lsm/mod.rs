@@ -143,11 +143,28 @@ impl Store {
         if let Some(pool) = self.offered_pool.take_if(|_| domains.have_partitions()) {
             self.join_pool(pool);
         }
-        // Whoever gives all memory may have no disk.
-        if self.reaches && self.budget.entities < Budget::ALL.entities {
+        if self.reaches {
             // History that has got records would only keep the others apart.
             let divisor = if domains.have_history() { 8 } else { 1 };
-            self.entities.cache.whole_max = self.budget.grain.whole_entities.div_ceil(divisor);
+            self.keep_whole_at_most(self.budget.grain.whole_entities.div_ceil(divisor));
+        }
+    }
+
+    /// A module has spent this for a slot. If that asks for checkpoints, only small ones can be whole (G21, G28).
+    pub(crate) fn count_fuel(&mut self, fuel: u64) {
+        self.entities.cache.counts.fuel += fuel;
+        let grain = &self.budget.grain;
+        if self.entities.cache.whole_max > grain.whole_entities
+            && Done::of(&self.entities).since(self.checkpointed).is_much_work(grain)
+        {
+            self.keep_whole_at_most(grain.whole_entities);
+        }
+    }
+
+    fn keep_whole_at_most(&mut self, entities: u32) {
+        // Whoever gives all memory may have no disk.
+        if self.budget.entities < Budget::ALL.entities {
+            self.entities.cache.whole_max = entities;
             self.entities.fit_budget();
         }
     }

@@ -11,12 +11,11 @@ use std::{env, fs, thread};
 
 use rustix::process::{Resource, Rlimit, getppid, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
-use wasmtime::{Engine, Module};
 
 use super::{CompilerLimits, STACK_BYTES, machine};
 
-/// Returns when the other process has ended.
-pub(super) fn compile(engine: &Engine, code: &[u8], limits: CompilerLimits) -> Result<Module, String> {
+/// Returns the machine code when the other process has ended.
+pub(super) fn compile(code: &[u8], limits: CompilerLimits) -> Result<Vec<u8>, String> {
     let failed = |error: io::Error| format!("the compiler's process has failed: {error}");
     // This path holds also when a package has replaced the file. The argument is for people who list processes.
     let mut child = Command::new("/proc/self/exe")
@@ -36,8 +35,7 @@ pub(super) fn compile(engine: &Engine, code: &[u8], limits: CompilerLimits) -> R
             why => format!("{why:.500}"),
         });
     }
-    // SAFETY: the same program has just compiled these bytes with the same settings, and only it had the pipe.
-    unsafe { Module::deserialize(engine, &ended.stdout) }.map_err(|error| format!("{error:#}"))
+    Ok(ended.stdout)
 }
 
 #[used]
@@ -119,7 +117,7 @@ mod tests {
             (CompilerLimits { memory_bytes: 8 << 20, ..CompilerLimits::MOST }, "more than 8 MiB"),
             (CompilerLimits { cpu_seconds: 0, ..CompilerLimits::MOST }, "more than 0 s"),
         ] {
-            let why = machine::compiler::translate(&code, limits).err().unwrap();
+            let why = compile(&code, limits).err().unwrap();
             assert!(why.contains(cause), "{why}");
         }
     }

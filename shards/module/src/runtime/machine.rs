@@ -151,15 +151,15 @@ pub(super) mod interpreter {
 
 #[cfg(feature = "compiler")]
 pub(super) mod compiler {
-    use crate::runtime::{CompilerLimits, child};
-
     machine!(wasmtime, instantiate);
 
-    pub(in crate::runtime) fn translate(
-        code: &[u8],
-        limits: CompilerLimits,
-    ) -> Result<Box<dyn Translation>, String> {
-        link(child::compile(&engine()?, code, limits)?)
+    /// It refuses code for other settings, another version of the compiler, or instructions that this CPU lacks.
+    ///
+    /// # Safety
+    /// [`precompile`] has made exactly these bytes, in this release or in another.
+    pub(in crate::runtime) unsafe fn load(machine_code: &[u8]) -> Result<Box<dyn Translation>, String> {
+        // SAFETY: the caller has promised what `deserialize` needs.
+        link(unsafe { Module::deserialize(&engine()?, machine_code) }.map_err(text)?)
     }
 
     /// Only the compiler's own process calls this.

@@ -11,8 +11,11 @@ mod lines;
 mod machine;
 #[cfg(feature = "compiler")]
 mod shared;
+#[cfg(feature = "compiler")]
+mod stored;
 
 use std::cell::{Cell, RefCell};
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
@@ -129,15 +132,20 @@ impl Loaded {
     }
 
     /// Has it compiled in the background. One module is compiled at a time, and none that is gone by its turn.
-    /// `tell` hears why it stays interpreted.
-    pub(crate) fn compile_soon(&self, limits: CompilerLimits, tell: impl FnOnce(&str) + Send + 'static) {
+    /// `tell` hears why it stays interpreted. The machine code is stored in `folder`, or comes from there.
+    pub(crate) fn compile_soon(
+        &self,
+        limits: CompilerLimits,
+        folder: Option<PathBuf>,
+        tell: impl FnOnce(&str) + Send + 'static,
+    ) {
         static TURN: Mutex<()> = Mutex::new(());
         let module = self.this.clone();
         let compile = move || {
             // On Linux this is the priority of one thread, and of its child. A core on the same CPU answers first.
             let _ = rustix::process::nice(COMPILER_NICENESS);
             let _turn = TURN.lock();
-            module.upgrade().inspect(|module| module.compile_within(limits, tell));
+            module.upgrade().inspect(|module| module.compile_within(limits, folder.as_deref(), tell));
         };
         if self.compiled.get().is_none() {
             // Without a thread the module stays interpreted.
@@ -152,16 +160,17 @@ impl Loaded {
 
     /// Returns when the compiler has ended.
     pub(crate) fn compile(&self) {
-        self.compile_within(CompilerLimits::MOST, |_| {});
+        self.compile_within(CompilerLimits::MOST, None, |_| {});
     }
 
     #[cfg(feature = "compiler")]
-    fn compile_within(&self, limits: CompilerLimits, tell: impl FnOnce(&str)) {
-        self.compiled.get_or_init(|| shared::compile(&self.bytes, limits).inspect_err(|why| tell(why)).ok());
+    fn compile_within(&self, limits: CompilerLimits, folder: Option<&Path>, tell: impl FnOnce(&str)) {
+        self.compiled
+            .get_or_init(|| shared::compile(&self.bytes, limits, folder).inspect_err(|why| tell(why)).ok());
     }
 
     #[cfg(not(feature = "compiler"))]
-    fn compile_within(&self, _: CompilerLimits, _: impl FnOnce(&str)) {
+    fn compile_within(&self, _: CompilerLimits, _: Option<&Path>, _: impl FnOnce(&str)) {
         self.compiled.get_or_init(|| None);
     }
 

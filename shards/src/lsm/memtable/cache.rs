@@ -96,6 +96,8 @@ pub(crate) struct CacheCounts {
     pub(crate) spills: u64,
     /// Of held turns, in plain events.
     pub(crate) held_work: u64,
+    /// What modules have spent for slots.
+    pub(crate) fuel: u64,
 }
 
 /// What is kept beside a clean record.

@@ -160,6 +160,22 @@ fn g21_so_many_changes_ask_for_a_checkpoint() {
 }
 
 #[test]
+fn g21_g28_fuel_counts_as_work_and_then_only_small_checkpoints_are_whole() {
+    let budget = Budget { entities: 1 << 30, ..Budget::ALL };
+    let mut store = crate::Store::new(1000, 50, 1, budget);
+    let half = u64::from(Grain::USUAL.checkpoint_work) / 2;
+    for whole_max in [u32::MAX, Grain::USUAL.whole_entities] {
+        store.entities.cache.counts.held_work += half;
+        store.count_fuel(64 * half - 1);
+        assert!(!store.wants_checkpoint());
+        assert_eq!(store.entities.cache.whole_max, whole_max);
+        store.count_fuel(1);
+        assert!(store.wants_checkpoint());
+        store.note_checkpoint();
+    }
+}
+
+#[test]
 fn g21_so_much_work_of_held_turns_asks_for_a_checkpoint_also_without_runs() {
     let mut store = crate::Store::new(1000, 50, 1, Budget::ALL);
     for _ in 0..2 {
