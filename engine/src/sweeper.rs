@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use assize_domain::{Domain, LogicVersion};
 use assize_gate::{Gate, crew};
 use assize_metrics::{Board, ShardNumbers, SweepReadings};
-use assize_module::{Fit, Sweeping, at_once};
+use assize_module::{Fit, STACK_BYTES, Sweeping, at_once};
 use assize_node::sweep::{Advance, Halt, Job, MisfitSearch, Place, Searched, Sweep};
 use assize_shards::Scanned;
 use assize_wire::{DomainId, ShardId};
@@ -30,7 +30,7 @@ use crate::config::{Agreed, Config};
 use crate::faces::reachable;
 use crate::scanner::Scanner;
 use link::Link;
-use pace::Pace;
+use pace::{Pace, Stretch};
 
 /// Starts the sweeps of the program's versions. Each waits until its version is in force, and ends when it is complete
 /// or when the sender is dropped. Only a version in `[logic]` removes what older logic left.
@@ -101,7 +101,9 @@ impl Sweeps {
         let completed = Arc::clone(&is_complete);
         let sweeps =
             Sweep::all_of(&domains, logic, &host.agreed, getrandom::u64().map_err(io::Error::other)?);
-        crew::spawn("sweeper", move || {
+        // With a smaller stack it would interpret the module.
+        let thread = std::thread::Builder::new().name("sweeper".into()).stack_size(STACK_BYTES);
+        crew::spawn_as(thread, move || {
             let domain = domains.get(logic).expect("it was found above");
             let sweeper = Sweeper::new(&host, domain, sweeps);
             let is_removal = sweeper.is_removal();
@@ -177,6 +179,8 @@ struct Sweeper<'a> {
     switched: Option<u64>,
     link: Link<'a>,
     pace: Pace,
+    /// The most events of clients so far. They seem fewer while the shards have yet to count those of the sweep.
+    of_clients: u64,
     /// When the sweep last moved, or last had to wait for its version or for the leadership.
     moved_at: Instant,
     /// Whether the log of this replica says that it sweeps.
@@ -192,7 +196,8 @@ impl<'a> Sweeper<'a> {
             sweeps,
             link: Link::new(host),
             switched: None,
-            pace: Pace::default(),
+            pace: Pace::new(),
+            of_clients: 0,
             moved_at: Instant::now(),
             is_announced: false,
             stuck: None,
@@ -205,7 +210,7 @@ impl<'a> Sweeper<'a> {
 
     /// True once the sweep is complete, whichever replica has done it.
     fn run(mut self) -> bool {
-        while self.host.pause(BETWEEN_TRIES).is_ok() {
+        while self.pause(BETWEEN_TRIES).is_ok() {
             match self.go_on() {
                 Ok(()) => return true,
                 Err(Halt::Unwanted) => break,
@@ -220,6 +225,7 @@ impl<'a> Sweeper<'a> {
                     self.stuck = None;
                 }
             }
+            self.pace.note_failure();
             self.link.close();
         }
         false
@@ -250,11 +256,13 @@ impl<'a> Sweeper<'a> {
         while let Some(next) = self.sweeps.iter().position(|sweep| !sweep.is_complete()) {
             // A module that mends a sweep, or goes back, takes the place of this one.
             self.check_in_force()?;
-            let began = Instant::now();
+            let began = self.progress();
+            self.sweeps[next].set_batching(self.pace.batching());
             let advance = at_once(self.sweeps[next].advance(&mut self.link, Place::MAX))?;
             self.moved_at = Instant::now();
             if let Advance::Stopped(why) = advance {
                 tries += 1;
+                self.pace.note_failure();
                 if tries >= STUCK_AFTER_TRIES {
                     self.show_stuck(why);
                 }
@@ -285,11 +293,25 @@ impl<'a> Sweeper<'a> {
         if self.host.board.read().control.published < switched { Err(Halt::Waits) } else { Ok(()) }
     }
 
-    fn take_turns(&mut self, began: Instant) -> Result<(), Halt> {
-        let evaluated: u64 = self.host.board.read().shards.iter().map(ShardNumbers::events).sum();
-        let of_others = evaluated.saturating_sub(self.link.sent());
-        self.host.pause(self.pace.pause_after(began, Instant::now(), of_others))?;
+    fn take_turns(&mut self, began: Progress) -> Result<(), Halt> {
+        let batch = self.progress().since(began);
+        let pause = self.pace.note_batch(batch);
+        self.pause(pause)?;
         self.host.check_leads()
+    }
+
+    fn pause(&mut self, pause: Duration) -> Result<(), Halt> {
+        let began = self.progress();
+        self.host.pause(pause)?;
+        let paused = self.progress().since(began);
+        self.pace.note_pause(paused);
+        Ok(())
+    }
+
+    fn progress(&mut self) -> Progress {
+        let evaluated: u64 = self.host.board.read().shards.iter().map(ShardNumbers::events).sum();
+        self.of_clients = self.of_clients.max(evaluated.saturating_sub(self.link.sent()));
+        Progress { at: Instant::now(), of_sweep: self.link.sent(), of_clients: self.of_clients }
     }
 
     fn log_end(&self) {
@@ -329,8 +351,26 @@ impl<'a> Sweeper<'a> {
     }
 }
 
+/// The events that a replica has evaluated until some moment.
+#[derive(Clone, Copy)]
+struct Progress {
+    at: Instant,
+    of_sweep: u64,
+    of_clients: u64,
+}
+
+impl Progress {
+    fn since(self, before: Progress) -> Stretch {
+        Stretch {
+            time: self.at - before.at,
+            of_sweep: self.of_sweep - before.of_sweep,
+            of_clients: self.of_clients - before.of_clients,
+        }
+    }
+}
+
 /// Nothing wakes the sweeper when its replica begins to lead, so it looks this often.
-const BETWEEN_TRIES: Duration = Duration::from_secs(1);
+const BETWEEN_TRIES: Duration = Duration::from_millis(250);
 
 /// A publish is answered after so long a search for a misfit, and its author repeats it.
 const SEARCH_PAUSES_AFTER: Duration = Duration::from_secs(5);

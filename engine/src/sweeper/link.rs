@@ -17,7 +17,9 @@ use super::Host;
 /// It connects at its first use. After an error, [`Link::close`] must come next.
 pub(super) struct Link<'a> {
     host: &'a Host,
-    connection: Option<Connection<'a>>,
+    /// Reads have their own, because answers may be due on the other one meanwhile.
+    for_reads: Option<Connection<'a>>,
+    for_events: Option<Connection<'a>>,
     /// Events and commands on all connections so far.
     sent: u64,
 }
@@ -28,12 +30,13 @@ struct Connection<'a> {
     session: Session,
 }
 
-/// What came for one request, in the order of that.
+/// What came for the requests under way, in their order. A request's tag is the place of its first event.
 #[derive(Default)]
 struct Reply {
     answers: Vec<(u32, Answer)>,
     states: Vec<(u32, Option<Vec<u8>>)>,
-    is_refused: bool,
+    /// The tag of the first request that was refused.
+    refused: Option<u64>,
 }
 
 impl Cluster for Link<'_> {
@@ -49,51 +52,65 @@ impl Cluster for Link<'_> {
         let mut states = Vec::new();
         for ids in entities.chunks(READ_TOGETHER) {
             let refs: Vec<EntityRef> = ids.iter().map(|id| EntityRef::new(domain, *id)).collect();
-            let reply =
-                self.connection()?.ask(|session| session.read(0, Consistency::Linearizable, &refs))?;
+            let connection = Connection::kept_in(&mut self.for_reads, self.host)?;
+            let reply = connection.ask(|session| session.read(0, Consistency::Linearizable, &refs))?;
             states.extend(reply.states.into_iter().map(|(_, state)| state));
         }
         Ok(states)
     }
 
     async fn submit(&mut self, events: &[Vec<u8>]) -> Result<Vec<Answer>, Halt> {
+        let connection = Connection::kept_in(&mut self.for_events, self.host)?;
         let mut answers = Vec::new();
         while answers.len() < events.len() {
-            let connection = self.connection()?;
-            let request = fitting(&events[answers.len()..], connection.session.credit());
-            let count = request.len() as u32;
-            let reply =
-                connection.ask(|session| session.submit(0, count, request.iter().map(Vec::as_slice)))?;
-            self.sent += u64::from(count);
-            answers.extend(reply.answers.into_iter().map(|(_, answer)| answer));
+            let reply = connection.ask(|session| enqueue(session, &events[answers.len()..]))?;
+            self.sent += reply.answers.len() as u64;
+            // Those behind a refused request have come before their turn.
+            let taken = reply
+                .answers
+                .into_iter()
+                .filter(|(at, _)| reply.refused.is_none_or(|tag| u64::from(*at) < tag));
+            answers.extend(taken.map(|(_, answer)| answer));
         }
         Ok(answers)
+    }
+
+    async fn send_ahead(&mut self, events: &[Vec<u8>]) -> Result<(), Halt> {
+        let connection = Connection::kept_in(&mut self.for_events, self.host)?;
+        enqueue(&mut connection.session, events);
+        // What does not go now goes with `submit`, which also meets any failure again.
+        while !connection.session.output().is_empty() && connection.transfer().is_ok() {}
+        Ok(())
     }
 }
 
 impl<'a> Link<'a> {
     pub(super) fn new(host: &'a Host) -> Link<'a> {
-        Link { host, connection: None, sent: 0 }
+        Link { host, for_reads: None, for_events: None, sent: 0 }
     }
 
     pub(super) fn close(&mut self) {
-        self.connection = None;
+        self.for_reads = None;
+        self.for_events = None;
     }
 
     pub(super) fn sent(&self) -> u64 {
         self.sent
     }
-
-    fn connection(&mut self) -> Result<&mut Connection<'a>, Halt> {
-        let connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => Connection::new(self.host)?,
-        };
-        Ok(self.connection.insert(connection))
-    }
 }
 
 impl<'a> Connection<'a> {
+    fn kept_in<'k>(
+        kept: &'k mut Option<Connection<'a>>,
+        host: &'a Host,
+    ) -> Result<&'k mut Connection<'a>, Halt> {
+        let connection = match kept.take() {
+            Some(connection) => connection,
+            None => Connection::new(host)?,
+        };
+        Ok(kept.insert(connection))
+    }
+
     fn new(host: &'a Host) -> Result<Connection<'a>, Halt> {
         let connect = || {
             let socket = TcpStream::connect_timeout(&host.address, CONNECTED_WITHIN)?;
@@ -110,13 +127,15 @@ impl<'a> Connection<'a> {
         Ok(connection)
     }
 
-    /// Makes a request, and repeats it while the replica refuses it as a whole.
+    /// Makes requests unless they were sent ahead, and repeats them while the replica refuses the first.
     fn ask(&mut self, request: impl Fn(&mut Session)) -> Result<Reply, Halt> {
         let began = Instant::now();
         loop {
-            request(&mut self.session);
+            if !self.session.is_waiting() {
+                request(&mut self.session);
+            }
             let mut reply = self.await_reply(began)?;
-            if !reply.is_refused {
+            if reply.refused != Some(0) {
                 reply.answers.sort_by_key(|(index, _)| *index);
                 reply.states.sort_by_key(|(index, _)| *index);
                 return Ok(reply);
@@ -157,13 +176,14 @@ impl<'a> Connection<'a> {
     fn receive(&mut self, reply: &mut Reply) -> Result<(), Halt> {
         while let Some(event) = self.session.poll_event().map_err(failed)? {
             match event {
-                SessionEvent::Answers { answers, .. } => {
+                SessionEvent::Answers { tag, answers, .. } => {
                     for answer in answers {
                         let answer = answer.map_err(failed)?;
                         let AnswerOwned { status, reason, response, .. } = AnswerOwned::from_wire(&answer);
-                        reply
-                            .answers
-                            .push((answer.index, Answer { status, reason, response: response.to_vec() }));
+                        reply.answers.push((
+                            tag as u32 + answer.index,
+                            Answer { status, reason, response: response.to_vec() },
+                        ));
                     }
                 }
                 SessionEvent::States { states, .. } => {
@@ -172,7 +192,9 @@ impl<'a> Connection<'a> {
                         reply.states.push((state.index, state.state.map(<[u8]>::to_vec)));
                     }
                 }
-                SessionEvent::Refused { .. } => reply.is_refused = true,
+                SessionEvent::Refused { tag, .. } => {
+                    reply.refused = Some(reply.refused.map_or(tag, |first| first.min(tag)))
+                }
                 SessionEvent::Welcome(_) | SessionEvent::Pong => {}
             }
         }
@@ -186,6 +208,15 @@ impl Host {
         self.pause(AGAIN_AFTER)?;
         self.check_leads()?;
         if since.elapsed() < GIVEN_UP_AFTER { Ok(()) } else { Err(failed(why)) }
+    }
+}
+
+/// Makes requests for the first of these events, as far as the credit goes. So they wait behind the clients only once.
+fn enqueue(session: &mut Session, events: &[Vec<u8>]) {
+    let mut at = 0;
+    while let request @ [_, ..] = fitting(&events[at..], session.credit_left()) {
+        session.submit(at as u64, request.len() as u32, request.iter().map(Vec::as_slice));
+        at += request.len();
     }
 }
 

@@ -62,6 +62,25 @@ pub trait Cluster {
     /// Submits encoded events of one source, and returns an answer for each, in their order. This replica's shards have
     /// run them by then.
     fn submit(&mut self, events: &[Vec<u8>]) -> impl Future<Output = Result<Vec<Answer>, Halt>>;
+
+    /// The next [`Cluster::submit`] will have these events, and they may run from now on. Scans and reads come first.
+    fn send_ahead(&mut self, _: &[Vec<u8>]) -> impl Future<Output = Result<(), Halt>> {
+        async { Ok(()) }
+    }
+}
+
+/// How a sweep forms its batches. No choice changes which events it has applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Batching {
+    /// A batch ends with the step that brings it to so many events. Clients wait behind it.
+    pub events: usize,
+    /// It finds the next batch while one runs. That serves only if no pause lies between them.
+    pub looks_ahead: bool,
+}
+
+impl Batching {
+    /// The least that keeps a sweep going at a fair rate.
+    pub const SMALL: Batching = Batching { events: 500, looks_ahead: false };
 }
 
 /// How an event has ended.
@@ -110,6 +129,9 @@ pub struct Sweep {
     senders: Option<Senders>,
     /// From here on it looks for the id of its next sender. No two tries share one, so an open shuts earlier tries out.
     sender_from: u64,
+    batching: Batching,
+    /// The batch behind the last one. It counts only while `senders` does.
+    ahead: Option<Batch>,
     /// The last batch has stopped, so the next one has only one event.
     has_stopped: bool,
     /// Entities that this replica has looked at.
@@ -149,6 +171,8 @@ impl Sweep {
             bookmark: Bookmark::first(agreed.shard_count),
             senders: None,
             sender_from: random,
+            batching: Batching::SMALL,
+            ahead: None,
             has_stopped: false,
             seen: 0,
             swept: 0,
@@ -180,6 +204,11 @@ impl Sweep {
         self.swept
     }
 
+    /// For the next batches. They begin as [`Batching::SMALL`].
+    pub fn set_batching(&mut self, batching: Batching) {
+        self.batching = batching;
+    }
+
     /// The source in which 0.4.0 has kept the place of this version.
     #[must_use]
     pub fn released_place(&self) -> SourceId {
@@ -205,6 +234,7 @@ impl Sweep {
     /// # Errors
     /// [`Halt`]
     pub async fn catch_up(&mut self, cluster: &mut impl Cluster) -> Result<(), Halt> {
+        self.ahead = None;
         self.bookmark.catch_up(self.names.read(cluster, self.agreed.shard_count).await?);
         Ok(())
     }
@@ -237,18 +267,25 @@ impl Sweep {
                 self.open(cluster).await?
             }
         };
-        let mut batch = self.look(cluster, until).await?;
+        let mut batch = match self.ahead.take().filter(|ahead| ahead.next <= until) {
+            Some(batch) => batch,
+            None => self.look(cluster, self.bookmark.place, until).await?,
+        };
         if self.has_stopped && batch.tasks.len() > 1 {
             batch.tasks.truncate(1);
             batch.next = batch.tasks[0].place;
         }
-        let stop = self.apply(cluster, &mut senders.events, &batch.tasks).await?;
+        let stop = self.apply(cluster, &mut senders.events, &batch, until).await?;
         self.has_stopped = stop.is_some();
         if let Some(why) = stop {
             return Ok(Advance::Stopped(why));
         }
         self.bookmark.place = self.bookmark.place.max(batch.next);
-        senders.place.skip_through(cluster, self.bookmark.place.walked).await?;
+        // A carrier has stored a place, and a second request would wait behind the clients once more.
+        let is_carried = !self.job.may_repeat() && !batch.tasks.is_empty();
+        if !is_carried || batch.next >= until || self.is_complete() {
+            senders.place.skip_through(cluster, self.bookmark.place.walked).await?;
+        }
         self.senders = Some(senders);
         Ok(Advance::Moved)
     }
@@ -258,7 +295,7 @@ impl Sweep {
         if self.bookmark.is_stored || !self.job.may_repeat() || self.seen >= STORED_FROM_ENTITIES {
             return Ok(self.is_complete());
         }
-        let batch = self.look(cluster, until).await?;
+        let batch = self.look(cluster, self.bookmark.place, until).await?;
         if batch.tasks.is_empty() {
             self.bookmark.place = self.bookmark.place.max(batch.next);
         }
@@ -280,8 +317,7 @@ impl Sweep {
         Sender::open(cluster, name, self.bookmark.shards.into(), key).await
     }
 
-    /// Walks on from the bookmark.
-    async fn look(&mut self, cluster: &mut impl Cluster, until: Place) -> Result<Batch, Halt> {
+    async fn look(&mut self, cluster: &mut impl Cluster, from: Place, until: Place) -> Result<Batch, Halt> {
         let walk = Walk {
             domains: &self.domains,
             domain: self.logic.domain,
@@ -289,9 +325,9 @@ impl Sweep {
             shards: self.bookmark.shards,
         };
         let until = until.min(Place::end(self.bookmark.shards));
-        let mut batch = Batch { tasks: Vec::new(), next: self.bookmark.place };
-        for _ in 0..BATCH_STEPS {
-            if batch.next >= until || batch.tasks.len() >= BATCH_EVENTS {
+        let mut batch = Batch { tasks: Vec::new(), next: from };
+        for _ in 0..(BATCH_STEPS * self.batching.events).div_ceil(Batching::SMALL.events) {
+            if batch.next >= until || batch.tasks.len() >= self.batching.events {
                 break;
             }
             let (found, next) = walk.step(cluster, batch.next, until).await?;
@@ -307,7 +343,8 @@ impl Sweep {
         &mut self,
         cluster: &mut impl Cluster,
         sender: &mut Sender,
-        tasks: &[Task],
+        Batch { tasks, next }: &Batch,
+        until: Place,
     ) -> Result<Option<String>, Halt> {
         let is_carried = !self.job.may_repeat();
         if is_carried && !tasks.is_empty() && !cluster.engine().carries_sweeps() {
@@ -328,6 +365,10 @@ impl Sweep {
                     break;
                 }
             }
+        }
+        if self.batching.looks_ahead && !events.is_empty() {
+            cluster.send_ahead(&events).await?;
+            self.ahead = Some(self.look(cluster, *next, until).await?);
         }
         let answers = if events.is_empty() { Vec::new() } else { cluster.submit(&events).await? };
         for (task, answer) in tasks.iter().zip(answers) {
@@ -362,8 +403,7 @@ impl Sweep {
     }
 }
 
-/// A batch ends with the step that brings it to so many events, or after so many steps. Clients wait behind it.
-const BATCH_EVENTS: usize = 500;
+/// A small batch also ends after so many steps.
 const BATCH_STEPS: usize = 16;
 
 /// A job that may repeat and needs no event writes nothing to the log, unless a second walk would take long.

@@ -15,7 +15,7 @@ use assize_domain::DomainRegistry;
 use assize_module::Sweeping;
 use assize_node::CoreMessage;
 use assize_node::agreed::Agreed;
-use assize_node::sweep::{Advance, Answer, Cluster, Halt, Place, Sweep};
+use assize_node::sweep::{Advance, Answer, Batching, Cluster, Halt, Place, Sweep};
 use assize_shards::Scanned;
 use assize_wal::memory::Random;
 use assize_wire::frame::FrameKind;
@@ -282,6 +282,11 @@ impl Line {
         true
     }
 
+    fn draw_batching(&mut self) -> Batching {
+        let events = if self.random.below(2) == 0 { 1 } else { Batching::SMALL.events };
+        Batching { events, looks_ahead: self.random.below(2) == 0 }
+    }
+
     /// Follows the bookmark, and moves it to the end if this replica leads.
     async fn go_on(&mut self, sweep: &mut Sweep) -> Result<(), Halt> {
         self.check_in_force().await?;
@@ -290,6 +295,7 @@ impl Line {
             if !self.desk.standing.get().leads {
                 return Err(Halt::Waits);
             }
+            sweep.set_batching(self.draw_batching());
             let advance = sweep.advance(self, Place::MAX).await;
             trace!(
                 "version {}, {:?}: {advance:?} at {:x?}",
