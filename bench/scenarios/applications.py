@@ -61,11 +61,11 @@ def tpcc(run: Round, *, warehouses: int = 4, seconds: int = 30, sides: str = "Po
     for side in run.in_turn(sides.split()):
         if side == "PostgreSQL":
             schema = f"\\set warehouses {warehouses}\n{(PEERS / 'tpcc.sql').read_text()}"
-            with little_memory(mib and (mib + 128) << 20) as within, postgres(run, schema.encode(), f"{mib or 2048}MB", within) as measure:
+            with little_memory(mib and (mib + 128) << 20) as within, postgres(run, schema.encode(), f"{mib or 2048}MB", within) as server:
                 mix = MIX.replace("WAREHOUSES", str(warehouses))
                 # In little memory the kernel kills it with 32 clients.
-                rates = {clients: measure(2, clients, mix)["events/s"] for clients in (32, 16, 8, 4)[bool(mib) :]}
-                yield "mix: PostgreSQL", measure(seconds, max(rates, key=rates.__getitem__), mix)
+                rates = {clients: server.measure(2, clients, mix)["events/s"] for clients in (32, 16, 8, 4)[bool(mib) :]}
+                yield "mix: PostgreSQL", server.measure(seconds, max(rates, key=rates.__getitem__), mix)
             continue
         replicas, cores = map(int, f"{side}x1".split("x")[:2])
         with serving(run, "tpcc", replicas, *[f'memory = {{ keys = "16MiB", entities = "{mib}MiB" }}'] * (mib > 0), cores=cores) as cluster:

@@ -5,8 +5,9 @@ import re
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from launcher import processes
@@ -53,12 +54,48 @@ def of_redis(run: Round, seconds: int, connections: int, batch: int) -> Figures:
     return {"events/s": rate, "p50 ms": p50, "p99 ms": p99}
 
 
-@contextmanager
-def postgres(run: Round, schema: bytes, buffers: str = "1GB", within: Sequence[str] = ()) -> Iterator[Callable[[int, int, str], Figures]]:
-    """Gives a function that runs a script of pgbench: for so many seconds, on so many connections.
+@dataclass
+class Postgres:
+    programs: Path
+    folder: Path
+    user: list[str]
+    """The words before each command."""
+    port: int
 
-    Once the schema is loaded, the server starts again behind the words of `within`.
-    """
+    def tool(self, name: str, options: str, given: bytes = b"") -> str:
+        return output([*self.user, self.programs / name, *options.split()], self.folder, given)
+
+    def sql(self, commands: bytes) -> str:
+        return self.tool("psql", f"-h {HOST} -p {self.port} -At -v ON_ERROR_STOP=1 postgres", commands)
+
+    def bench(self, options: str, script: str) -> str:
+        return self.tool("pgbench", f"-n -M prepared -h {HOST} -p {self.port} -j 2 {options} -f - postgres", script.encode())
+
+    def measure(self, seconds: int, connections: int, script: str) -> Figures:
+        printed = self.bench(f"-c {connections} -T {seconds} -l", script)
+        logs = list(self.folder.glob("pgbench_log*"))
+        cells = (line.split()[2] for log in logs for line in log.read_text().splitlines())
+        times = sorted(int(cell) / 1000 for cell in cells if cell.isdigit())
+        for log in logs:
+            log.unlink()
+        rate = float(re.findall(r"tps = ([\d.]+)", printed)[0])
+        return {"events/s": rate} | {f"p{at} ms": times[len(times) * at // 100] for at in (50, 99)}
+
+    def cpu_ns(self) -> int:
+        """Of all its processes, also those that have ended."""
+        main = (self.folder / "data/postmaster.pid").read_text().split()[0]
+        while True:
+            children = output(["pgrep", "--parent", main])
+            # The time of a process that ends meanwhile moves to its parent, and might count twice.
+            with suppress(FileNotFoundError, ProcessLookupError):
+                cells = [Path(f"/proc/{pid}/stat").read_text().split()[13:17] for pid in [main, *children.split()]]
+                if output(["pgrep", "--parent", main]) == children:
+                    return sum(int(cell) for each in cells for cell in each) * 10**9 // os.sysconf("SC_CLK_TCK")
+
+
+@contextmanager
+def postgres(run: Round, schema: bytes, buffers: str = "1GB", within: Sequence[str] = ()) -> Iterator[Postgres]:
+    """Once the schema is loaded, the server starts again behind the words of `within`."""
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin/pgbench"))
     require(found, "this scenario needs PostgreSQL: apt-get install postgresql")
     with run.scratch() as folder, ExitStack() as held:
@@ -66,44 +103,29 @@ def postgres(run: Round, schema: bytes, buffers: str = "1GB", within: Sequence[s
         if user := ["runuser", "-u", "postgres", "--"] * (os.geteuid() == 0):
             run.folder.chmod(0o755)
             shutil.chown(folder, "postgres")
-
-        def tool(name: str, options: str, given: bytes = b"") -> str:
-            return output([*user, found[-1].with_name(name), *options.split()], folder, given)
-
-        port = reserve_ports(1, held)
-        tool("initdb", "-D data --no-sync --auth trust")
-        settings = f"listen_addresses='{HOST}' port={port} unix_socket_directories='' wal_sync_method=fdatasync wal_compression=on"
+        server = Postgres(found[-1].parent, folder, user, reserve_ports(1, held))
+        server.tool("initdb", "-D data --no-sync --auth trust --locale C")
+        settings = f"listen_addresses='{HOST}' port={server.port} unix_socket_directories='' wal_sync_method=fdatasync wal_compression=on"
         settings += f" shared_buffers={buffers} max_wal_size=16GB"
         (folder / "data/postgresql.auto.conf").write_text("\n".join(settings.split()))
-        tool("pg_ctl", "-D data -l log -w start")
-        held.callback(tool, "pg_ctl", "-D data -m immediate stop")
-        tool("psql", f"-h {HOST} -p {port} -v ON_ERROR_STOP=1 postgres", schema)
+        server.tool("pg_ctl", "-D data -l log -w start")
+        held.callback(server.tool, "pg_ctl", "-D data -m immediate stop")
+        server.sql(schema)
         if within:
-            tool("pg_ctl", "-D data -m fast stop")
+            server.tool("pg_ctl", "-D data -m fast stop")
             # Pages that were cached outside the limit would not count against it.
             for path in filter(Path.is_file, folder.rglob("*")):
                 with path.open("rb") as file:
                     os.fsync(file.fileno())
                     os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-            output([*within, *user, found[-1].with_name("pg_ctl"), "-D", "data", "-l", "log", "-w", "start"], folder)
-
-        def measure(seconds: int, connections: int, script: str) -> Figures:
-            options = f"-n -M prepared -h {HOST} -p {port} -c {connections} -j 2 -T {seconds} -f - -l postgres"
-            printed, logs = tool("pgbench", options, script.encode()), list(folder.glob("pgbench_log*"))
-            cells = (line.split()[2] for log in logs for line in log.read_text().splitlines())
-            times = sorted(int(cell) / 1000 for cell in cells if cell.isdigit())
-            for log in logs:
-                log.unlink()
-            rate = float(re.findall(r"tps = ([\d.]+)", printed)[0])
-            return {"events/s": rate} | {f"p{at} ms": times[len(times) * at // 100] for at in (50, 99)}
-
-        yield measure
+            output([*within, *user, server.programs / "pg_ctl", "-D", "data", "-l", "log", "-w", "start"], folder)
+        yield server
 
 
 def of_postgres(run: Round, seconds: int, connections: int, batch: int) -> Figures:
     one = "\\set a random(1, 10000)\n\\set b random(1, 10000)\nSELECT transfer_one(gen_random_uuid(), :a, :b, 1);"
-    with postgres(run, (PEERS / "postgres.sql").read_bytes()) as measure:
-        figures = measure(seconds, connections, one if batch == 1 else f"SELECT transfer_batch({batch});")
+    with postgres(run, (PEERS / "postgres.sql").read_bytes()) as server:
+        figures = server.measure(seconds, connections, one if batch == 1 else f"SELECT transfer_batch({batch});")
     return figures | {"events/s": figures["events/s"] * batch}
 
 
