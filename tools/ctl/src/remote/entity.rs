@@ -1,14 +1,16 @@
 //! `assizectl get` and `list`: the states of entities.
 
 use std::collections::BTreeSet;
+use std::sync::mpsc::{SyncSender, sync_channel};
 
 use assize_api::{EntityAnswer, EntityPage, QueryResult, Received};
 use assize_domain::DomainRegistry;
 use assize_domain::notation::ExactJson;
 use assize_tools::events::{ENTITY, csv_row};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::{Cluster, in_path, shown};
+use super::{Cluster, in_path, shown, unreadable};
 use crate::cli::{Consistency, GetCommand, ListCommand, QueryCommand};
 use crate::exit::{Ended, Exit};
 use crate::ids::without_prefix;
@@ -48,7 +50,7 @@ pub(crate) fn list(
     let owner = owner.map(|owner| format!("of={}", in_path(owner)));
     let kind: Option<String> = command.kind.as_ref().map(|kind| format!("kind={}", in_path(kind)));
     let prefix: Option<String> = command.prefix.as_ref().map(|prefix| format!("prefix={}", in_path(prefix)));
-    let mut left: usize = command.limit.map_or(usize::MAX, usize::from);
+    let limit: usize = command.limit.map_or(usize::MAX, usize::from);
     if command.csv && printer.is_json() {
         return Err(Ended::Usage("give --csv or --json, not both".to_owned()));
     }
@@ -61,28 +63,60 @@ pub(crate) fn list(
         .collect::<Vec<String>>()
         .join("&");
     let first = format!("/v1/entities/{}?{query}", in_path(&command.domain));
-    let mut next = Some(first.clone());
-    while let Some(path) = next.filter(|_| left > 0) {
-        let page: EntityPage<Received<EntityAnswer>> = cluster.typed(&cluster.document_in_time(&path)?)?;
+    let (sender, pages) = sync_channel(0);
+    // The replica makes the next page while this one is printed. A closed pipe does not wait for that.
+    let fetching = std::thread::Builder::new().spawn(move || fetch_pages(&cluster, &first, limit, &sender));
+    let fetching = fetching.map_err(|error| Ended::Io("starting a thread".to_owned(), error))?;
+    for Page { address, entities } in pages {
         // Not before the first page: a request that is refused must leave no header that looks like an empty table.
         if command.csv && columns.is_none() {
-            columns = Some(begin_table(command, &cluster, printer)?);
+            columns =
+                Some(begin_table(command, &Cluster::at(&command.at)?.beginning_with(&address), printer)?);
         }
-        for entity in page.entities.iter().take(left) {
-            left -= 1;
-            if let Some(columns) = &columns {
-                printer.data(&row(entity, columns))?;
+        for json in entities {
+            if printer.is_json() {
+                printer.line(json.get())?;
                 continue;
             }
-            printer.answer(entity, || {
-                let state =
-                    if entity.state.is_null() { entity.state_bytes.clone() } else { shown(&entity.state) };
-                format!("{}  {state}", on_one_line(&called(&entity.entity, &entity.state)))
-            })?;
+            let entity: EntityAnswer =
+                serde_json::from_str(json.get()).map_err(|error| unreadable(&address, &error))?;
+            match &columns {
+                Some(columns) => printer.data(&row(&entity, columns))?,
+                None => printer.answer(&json, || line(&entity))?,
+            }
         }
-        next = page.next.map(|from| format!("{first}&from={}", in_path(&from)));
     }
+    fetching.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
     Ok(Exit::Success)
+}
+
+/// Some entities of a list, as one replica has written them.
+struct Page {
+    address: String,
+    entities: Vec<Box<RawValue>>,
+}
+
+/// Ends with the list, after so many entities, or when nobody takes the pages.
+fn fetch_pages(
+    cluster: &Cluster,
+    first: &str,
+    mut left: usize,
+    pages: &SyncSender<Page>,
+) -> Result<(), Ended> {
+    let mut path = Some(first.to_owned());
+    while let Some(asked) = path.filter(|_| left > 0) {
+        let EntityPage { mut entities, next, .. } = cluster.document_in_time(&asked)?;
+        entities.truncate(left);
+        left -= entities.len();
+        let is_taken = pages.send(Page { address: cluster.answered().to_owned(), entities }).is_ok();
+        path = next.filter(|_| is_taken).map(|from| format!("{first}&from={}", in_path(&from)));
+    }
+    Ok(())
+}
+
+fn line(entity: &EntityAnswer) -> String {
+    let state = if entity.state.is_null() { entity.state_bytes.clone() } else { shown(&entity.state) };
+    format!("{}  {state}", on_one_line(&called(&entity.entity, &entity.state)))
 }
 
 fn by_index(command: &ListCommand) -> Vec<String> {

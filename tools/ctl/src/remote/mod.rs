@@ -199,22 +199,23 @@ impl Cluster {
         }
     }
 
+    /// The same, which asks this replica first.
+    fn beginning_with(self, address: &str) -> Cluster {
+        self.first.set(self.addresses.iter().position(|known| known == address).unwrap_or(0));
+        self
+    }
+
     /// What the last answer says.
     fn typed<'a, T: Deserialize<'a>>(&self, answer: &'a Value) -> Result<T, Ended> {
-        T::deserialize(answer).map_err(|error| {
-            Ended::Unanswered(vec![(
-                self.answered().to_owned(),
-                format!("its answer cannot be read: {error}"),
-            )])
-        })
+        T::deserialize(answer).map_err(|error| unreadable(self.answered(), &error))
     }
 
     /// The JSON document at a path, of what others may have to be asked for first. Only who shows that it answers is
     /// given so much time.
-    fn document_in_time(&self, path: &str) -> Result<Value, Ended> {
+    fn document_in_time<T: DeserializeOwned>(&self, path: &str) -> Result<T, Ended> {
         self.ask(|address| {
             self.check_that_it_answers(address)?;
-            self.document_of(address, path, ANSWERED_WITHIN)
+            fetch(&self.web, address, path, ANSWERED_WITHIN)
         })
     }
 
@@ -255,7 +256,7 @@ impl Cluster {
             match response.status().is_success() && media_type(&response) == EVENTS {
                 true => Ok(response),
                 // A problem, or whatever else is no stream.
-                false => match read_document(response) {
+                false => match read_document::<Value>(response) {
                     Ok(_) => Err(Failure::PassedOver("it answers no stream of outcomes".to_owned())),
                     Err(failure) => Err(failure),
                 },
@@ -281,8 +282,12 @@ impl Cluster {
     }
 }
 
+fn unreadable(address: &str, error: &serde_json::Error) -> Ended {
+    Ended::Unanswered(vec![(address.to_owned(), format!("its answer cannot be read: {error}"))])
+}
+
 /// The JSON document that a GET is answered with.
-fn fetch(web: &Web, address: &str, path: &str, within: Duration) -> Result<Value, Failure> {
+fn fetch<T: DeserializeOwned>(web: &Web, address: &str, path: &str, within: Duration) -> Result<T, Failure> {
     let asked = web.get(address, path).config();
     let asked = asked.timeout_recv_response(Some(within)).timeout_recv_body(Some(within)).build();
     read_document(asked.call().map_err(|error| Failure::PassedOver(in_words(&error, within)))?)
@@ -290,7 +295,7 @@ fn fetch(web: &Web, address: &str, path: &str, within: Duration) -> Result<Value
 
 /// The JSON document of an answer; a problem document is the error that it tells of. Whoever answers something else is
 /// no replica.
-fn read_document(mut response: Response<Body>) -> Result<Value, Failure> {
+fn read_document<T: DeserializeOwned>(mut response: Response<Body>) -> Result<T, Failure> {
     let status = response.status();
     let expected = if status.is_success() { "application/json" } else { "application/problem+json" };
     if media_type(&response) != expected {
@@ -300,15 +305,16 @@ fn read_document(mut response: Response<Body>) -> Result<Value, Failure> {
     let body = response.body_mut().with_config().limit(DOCUMENT_BYTES_MAX).read_to_vec();
     let body =
         body.map_err(|error| Failure::PassedOver(format!("its answer did not come whole: {error}")))?;
-    match serde_json::from_slice::<Value>(&body) {
-        Ok(document) if status.is_success() => Ok(document),
-        Ok(problem) => {
-            let ended = Box::new(problem_of(status.as_u16(), problem));
-            let not_now = status == StatusCode::SERVICE_UNAVAILABLE;
-            Err(if not_now { Failure::NotNow(ended) } else { Failure::Ended(ended) })
-        }
-        Err(error) => Err(Failure::PassedOver(format!("what it answers is no JSON: {error}"))),
+    let no_json = |error| Failure::PassedOver(format!("what it answers is no JSON: {error}"));
+    if status.is_success() {
+        return serde_json::from_slice(&body).map_err(no_json);
     }
+    let ended = Box::new(problem_of(status.as_u16(), serde_json::from_slice(&body).map_err(no_json)?));
+    Err(if status == StatusCode::SERVICE_UNAVAILABLE {
+        Failure::NotNow(ended)
+    } else {
+        Failure::Ended(ended)
+    })
 }
 
 fn media_type(response: &Response<Body>) -> &str {
@@ -512,7 +518,7 @@ mod tests {
         let (_listener, hangs) = silent();
         for ended in [
             at(&[&hangs], SHORT).document("/v1/cluster"),
-            at(&[&hangs], SHORT).document_in_time("/v1/entities/inventory/item:1:1"),
+            at(&[&hangs], SHORT).document_in_time::<Value>("/v1/entities/inventory/item:1:1"),
             at(&[&hangs], SHORT).post("/v1/events", b"{}"),
             at(&[&hangs], SHORT).stream("/v1/outcomes").map(|_| Value::Null),
         ] {
@@ -585,10 +591,10 @@ mod tests {
         let (starts, asked) = stub(vec![("/v1/status", STATUS), ("/", not_ready)]);
         let entity = "/v1/entities/inventory/item:1:1";
         let (ready, _asked_too) = stub(vec![("/v1/status", STATUS), (entity, STATUS)]);
-        let document = at(&[&starts, &ready], LONG).document_in_time(entity);
+        let document = at(&[&starts, &ready], LONG).document_in_time::<Value>(entity);
         assert_eq!(document.expect("the second one's")["replica"], 0);
         let nobody = "127.0.0.1:1";
-        let ended = at(&[&starts, nobody], LONG).document_in_time(entity).expect_err("nobody can");
+        let ended = at(&[&starts, nobody], LONG).document_in_time::<Value>(entity).expect_err("nobody can");
         assert_eq!(ended.to_string(), "Not ready: it starts");
         let ended = at(&[&starts, &ready], LONG).post("/v1/events", b"{}").expect_err("it had the event");
         assert_eq!(ended.to_string(), "Not ready: it starts");

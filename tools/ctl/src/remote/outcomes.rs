@@ -41,13 +41,18 @@ pub(crate) fn tail(
         let limit = left.map_or(String::new(), |left| format!("&limit={left}"));
         let follow = !command.no_follow;
         let path = format!("/v1/outcomes?from={}&follow={follow}{limit}", in_path(&from));
-        let mut lines = BufReader::new(cluster.stream(&path)?.into_body().into_reader());
+        let mut lines =
+            BufReader::with_capacity(READ_BYTES, cluster.stream(&path)?.into_body().into_reader());
         // Not before: a replica refuses a position that is far ahead.
         if let Some(ahead) = ahead.take() {
             aside::say(format_args!("assizectl: {ahead}"));
         }
         let (mut reader, mut line) = (Reader::default(), String::new());
         let broken = loop {
+            // Whoever follows wants to see all that has come before this waits for more.
+            if !lines.buffer().contains(&b'\n') {
+                printer.finish()?;
+            }
             line.clear();
             match lines.read_line(&mut line) {
                 Ok(0) if command.no_follow => return Ok(Exit::Success),
@@ -58,17 +63,8 @@ pub(crate) fn tail(
                     Err(ended) => return Err(ended),
                     Ok(Came::Nothing) => {}
                     Ok(Came::Place(at)) => from = at,
-                    Ok(Came::Outcome(mut json)) => {
-                        let outcome: Outcome<'_> = cluster.typed(&json)?;
-                        let known: Option<&Known> = given.0.get(&outcome.key);
-                        if let Some((key, entities)) = known {
-                            (json["key_text"], json["entities"]) =
-                                (key.as_str().into(), entities.clone().into());
-                        }
-                        printer.answer(&json, || text(&outcome, known))?;
-                        // Whoever follows wants to see it now.
-                        printer.finish()?;
-                        from = outcome.position;
+                    Ok(Came::Outcome(json)) => {
+                        from = print(json, &given, printer)?;
                         left = left.map(|left| left - 1);
                     }
                 },
@@ -78,6 +74,7 @@ pub(crate) fn tail(
                 Err(error) => break error.to_string(),
             }
         };
+        printer.finish()?;
         if left != Some(0) {
             // Where that came from, nothing more comes for now: the others are asked first.
             let left = cluster.answered().to_owned();
@@ -86,6 +83,35 @@ pub(crate) fn tail(
         }
     }
 }
+
+/// Returns its position. Programs get the replica's own text, unless something is to be added.
+fn print(json: &str, given: &Given, printer: &mut Printer<'_>) -> Result<String, Ended> {
+    #[derive(Deserialize)]
+    struct Head {
+        position: String,
+        key: String,
+    }
+
+    let unreadable = |error| no_outcome(&error, json);
+    if !printer.is_json() {
+        let outcome: Outcome<'_> = serde_json::from_str(json).map_err(unreadable)?;
+        printer.answer(&(), || text(&outcome, given.0.get(&outcome.key)))?;
+        return Ok(outcome.position);
+    }
+    let Head { position, key } = serde_json::from_str(json).map_err(unreadable)?;
+    match given.0.get(&key) {
+        None => printer.line(json)?,
+        Some((key, entities)) => {
+            let mut outcome: Value = serde_json::from_str(json).map_err(unreadable)?;
+            outcome["key_text"] = key.as_str().into();
+            outcome["entities"] = entities.clone().into();
+            printer.answer(&outcome, String::new)?;
+        }
+    }
+    Ok(position)
+}
+
+const READ_BYTES: usize = 64 << 10;
 
 /// The last published slot, if the caller may know it.
 fn published(cluster: &Cluster) -> Result<Option<u64>, Ended> {
@@ -140,11 +166,12 @@ fn ahead(from: &str, published: u64, no_follow: bool) -> Option<String> {
 
 /// What a line of the stream comes to.
 #[derive(Debug, PartialEq, Eq)]
-enum Came {
+enum Came<'a> {
     Nothing,
     /// All that lies before it was told.
     Place(String),
-    Outcome(Value),
+    /// Its JSON.
+    Outcome(&'a str),
 }
 
 /// Reads server-sent events, as far as a replica sends them: `id`, `event`, `data` of one line, and comments.
@@ -155,21 +182,19 @@ struct Reader {
 }
 
 impl Reader {
-    fn take(&mut self, line: &str) -> Result<Came, Ended> {
+    fn take<'a>(&mut self, line: &'a str) -> Result<Came<'a>, Ended> {
         match line.split_once(": ") {
             Some(("id", place)) => self.place = Some(place.to_owned()),
             Some(("event", kind)) => self.is_problem = kind == "problem",
-            Some(("data", json)) => {
+            Some(("data", json)) if self.is_problem => {
                 let value: Value = serde_json::from_str(json).map_err(|error| no_outcome(&error, json))?;
-                if self.is_problem {
-                    let status = Problem::deserialize(&value)
-                        .ok()
-                        .map(|problem| problem.status)
-                        .filter(|status| *status > 0);
-                    return Err(problem_of(status.unwrap_or(410), value));
-                }
-                return Ok(Came::Outcome(value));
+                let status = Problem::deserialize(&value)
+                    .ok()
+                    .map(|problem| problem.status)
+                    .filter(|status| *status > 0);
+                return Err(problem_of(status.unwrap_or(410), value));
             }
+            Some(("data", json)) => return Ok(Came::Outcome(json)),
             // The end of an event: now its id counts.
             None if line.is_empty() => return Ok(self.place.take().map_or(Came::Nothing, Came::Place)),
             _ => {}
@@ -228,7 +253,7 @@ mod tests {
     fn an_outcome_is_a_line_and_a_problem_ends_it() {
         let text = |json: &Value| text(&Outcome::deserialize(json).expect("an outcome"), None);
         let mut reader = Reader::default();
-        let mut take = |line: &str| reader.take(line);
+        let mut take = |line: &str| reader.take(line.to_owned().leak());
         // Where it begins, and that nothing is new.
         for line in [": nothing new", "id: 1"] {
             assert_eq!(take(line).expect("nothing"), Came::Nothing);
@@ -238,7 +263,7 @@ mod tests {
             "first_status": "applied", "original": "1.0.0", "response": null, "response_bytes": ""});
         assert_eq!(take("id: 2.0.0").expect("nothing"), Came::Nothing);
         let came = take(&format!("data: {duplicate}")).expect("an outcome");
-        assert_eq!(came, Came::Outcome(duplicate.clone()));
+        assert_eq!(came, Came::Outcome(&duplicate.to_string()));
         assert_eq!(take("").expect("a place"), Came::Place("2.0.0".to_owned()));
         assert_eq!(text(&duplicate), "2.0.0  k  bank  duplicate of 1.0.0 (applied)");
         let full = json!({"position": "3.0.0", "key": "k", "domain": "7", "status": "rejected", "reason": 7,
@@ -250,7 +275,9 @@ mod tests {
         let applied = json!({"position": "5.0.0", "key": "k", "domain": "bank", "status": "applied",
             "response": {"balance": 5}, "response_bytes": "BQ=="});
         assert_eq!(text(&applied), r#"5.0.0  k  bank  applied  {"balance":5}"#);
-        assert!(take("data: {").is_err());
+        for is_json in [false, true] {
+            assert!(print("{", &Given::default(), &mut Printer::new(Vec::new(), is_json)).is_err());
+        }
         assert_eq!(take("event: problem").expect("nothing"), Came::Nothing);
         let gone = take(r#"data: {"status": 410, "title": "Outcomes gone", "detail": "d"}"#);
         assert_eq!(gone.expect_err("a problem").exit(), Exit::No);

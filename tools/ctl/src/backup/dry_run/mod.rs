@@ -74,7 +74,7 @@ pub fn dry_run(
             let manifest = &slot.ordered.manifest;
             if told.elapsed() > TOLD_EVERY {
                 told = Instant::now();
-                aside::say(format_args!("at slot {} of {}", manifest.slot, source.tip.slot));
+                aside::say(format_args!("still trying: at slot {} of {}", manifest.slot, source.tip.slot));
             }
             if after.iter().any(|after| after.includes(manifest.slot.0, manifest.time.0)) {
                 states.evaluate(slot)?;
