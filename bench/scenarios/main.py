@@ -33,6 +33,7 @@ from . import (
     frozen,
     healing,
     host,
+    jobs,
     ledger,
     loads,
     modules,
@@ -52,13 +53,13 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(rest.rest, rest.singles, rest.http, rest.watched, rest.outcomes, frozen.frozen, clients.callers, clients.latency),
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, shop.shop, applications.tpcc, ledger.ledger),
     *(absence.absence, absence.replacement, ledger.restoration, ages.ages, ages.tpcc_ages),
-    *(modules.modules, modules.looping, modules.typescript, modules.trying, rules.rules, rules.backfill, rules.starts),
+    *(modules.modules, modules.looping, modules.typescript, modules.trying, rules.rules, rules.backfill, rules.starts, jobs.jobs),
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
 ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "frozen", "requests", "restore", "sweep", "absence", "replacement", "restoration"}
-ONCE |= {"ages", "tpcc_ages", "backfill", "starts"}
+ONCE |= {"ages", "tpcc_ages", "backfill", "starts", "jobs"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "absence", "replacement", "restoration", "flood", "sweep"], "--bins --example applications")
 BUILDS |= dict.fromkeys(["ages", "tpcc_ages", "modules", "looping", "typescript", "trying", "backfill", "starts"], BUILDS["ledger"])
