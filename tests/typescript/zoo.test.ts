@@ -118,6 +118,11 @@ await test("z37_tx_gives_the_same_wherever_the_region_ends", async () => {
     assert.deepEqual(await box.submitAll([1, 0, 1].map((way) => ({ branch: { pen: "7", way } }))), ["3", "9", "9"]);
 });
 
+await test("z37_a_long_event_has_its_depth_and_its_fuel_on_both_sides_of_the_regions_end", async () => {
+    const box = await open();
+    assert.deepEqual(await box.submitAll([0, REGION_BYTES].map((taken) => ({ churn: { pen: "7", taken } }))), ["6080", "6080"]);
+});
+
 await test("z17_timers_and_sweeps_get_each_form_of_id", async () => {
     const box = await open();
     await box.submitAll([null, "2027-01-15T08:00:05Z"].map((until, price) => ({ bid: { bid: `3:${price}`, price, until } })));

@@ -46,6 +46,7 @@ const app = domain("zoo", {
         name: { guest: t.id("named"), other: t.verbatim(36) },
         crowd: reach({ pen: t.id("pen"), bid: t.id("bid"), taken: t.u32 }),
         branch: { pen: t.id("pen"), way: t.u8 },
+        churn: { pen: t.id("pen"), taken: t.u32 },
     },
     response: t.option(t.text(900)),
     reasons: ["closed"],
@@ -53,6 +54,12 @@ const app = domain("zoo", {
 
 function recur(depth: number): number {
     return depth === 0 ? 0 : 1 + recur(depth - 1);
+}
+
+/** QuickJS takes each of these frames over, at `delete`. */
+function handedOver(depth: number, spare: { unused?: true } = {}): number {
+    delete spare.unused;
+    return depth === 0 ? 0 : 1 + handedOver(depth - 1);
 }
 
 const MISTAKES: Record<string, (pen: Value<typeof Pen>, tx: TxOf<typeof app>, id: Id<"pen">) => unknown> = {
@@ -156,6 +163,13 @@ export default app.rules(
             };
             tx.get(pen);
             return String(changed().age);
+        },
+        churn(_, { taken }) {
+            let sum = new ArrayBuffer(taken).byteLength - taken + handedOver(80);
+            for (let turn = 0; turn < 3000; turn++) {
+                sum += { list: [turn, `turn ${turn}`] }.list.length;
+            }
+            return String(sum);
         },
         count: () => [++calls, isInteger("12"), recur(30), divide(5n, 2n), divide(-5n, 2n), divide(5n, -2n), divide(4n, 3n)].join(" "),
     },

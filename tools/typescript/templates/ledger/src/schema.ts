@@ -140,7 +140,7 @@ export const Answer = t.enum({
 
 const named = { id: { books: t.u16, name: t.verbatim(44) }, partition: "books", firstIsOptional: true };
 
-/** A transaction has room for over 1,100 events that change so much. Its fuel lasts for about 630 transfers. */
+/** A transaction has room for over 1,100 events that change so much. */
 const small = { kib: 2 };
 
 export const app = domain("ledger", {
