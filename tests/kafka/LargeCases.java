@@ -89,7 +89,8 @@ final class LargeCases {
     static void largeEventsAwaitRoom(Shop shop) throws Exception {
         add(open(shop, 50).connect(), null, 1, 1, false);
         awaitTotal(shop, 1, 1);
-        for (int n = 0; n < 100; n++) {
+        // A random seed deals them to two shards, and both must be full.
+        for (int n = 0; n < 300; n++) {
             shop.submit("fill" + n, Books.adjust("item:1:" + n, 1));
         }
         add(shop, "known", 1, 1, true);
