@@ -257,7 +257,7 @@ impl<'a> Sweeper<'a> {
             // A module that mends a sweep, or goes back, takes the place of this one.
             self.check_in_force()?;
             let began = self.progress();
-            self.sweeps[next].set_batching(self.pace.batching());
+            self.sweeps[next].set_batch_events(self.pace.batch_events());
             let advance = at_once(self.sweeps[next].advance(&mut self.link, Place::MAX))?;
             self.moved_at = Instant::now();
             if let Advance::Stopped(why) = advance {

@@ -28,15 +28,16 @@ struct Connection<'a> {
     host: &'a Host,
     stream: Stream<TcpStream>,
     session: Session,
+    /// So many events of the next submit have their requests. A request's tag is the place of its first event.
+    requested: usize,
+    reply: Reply,
 }
 
-/// What came for the requests under way, in their order. A request's tag is the place of its first event.
+/// What has come for the requests under way, each with its place.
 #[derive(Default)]
 struct Reply {
     answers: Vec<(u32, Answer)>,
     states: Vec<(u32, Option<Vec<u8>>)>,
-    /// The tag of the first request that was refused.
-    refused: Option<u64>,
 }
 
 impl Cluster for Link<'_> {
@@ -53,31 +54,27 @@ impl Cluster for Link<'_> {
         for ids in entities.chunks(READ_TOGETHER) {
             let refs: Vec<EntityRef> = ids.iter().map(|id| EntityRef::new(domain, *id)).collect();
             let connection = Connection::kept_in(&mut self.for_reads, self.host)?;
-            let reply = connection.ask(|session| session.read(0, Consistency::Linearizable, &refs))?;
-            states.extend(reply.states.into_iter().map(|(_, state)| state));
+            connection.session.read(0, Consistency::Linearizable, &refs);
+            connection.await_reply()?;
+            states.extend(in_order(&mut connection.reply.states));
         }
         Ok(states)
     }
 
     async fn submit(&mut self, events: &[Vec<u8>]) -> Result<Vec<Answer>, Halt> {
         let connection = Connection::kept_in(&mut self.for_events, self.host)?;
-        let mut answers = Vec::new();
-        while answers.len() < events.len() {
-            let reply = connection.ask(|session| enqueue(session, &events[answers.len()..]))?;
-            self.sent += reply.answers.len() as u64;
-            // Those behind a refused request have come before their turn.
-            let taken = reply
-                .answers
-                .into_iter()
-                .filter(|(at, _)| reply.refused.is_none_or(|tag| u64::from(*at) < tag));
-            answers.extend(taken.map(|(_, answer)| answer));
+        while connection.reply.answers.len() < events.len() {
+            connection.request(events);
+            connection.await_reply()?;
         }
-        Ok(answers)
+        connection.requested = 0;
+        self.sent += events.len() as u64;
+        Ok(in_order(&mut connection.reply.answers).collect())
     }
 
     async fn send_ahead(&mut self, events: &[Vec<u8>]) -> Result<(), Halt> {
         let connection = Connection::kept_in(&mut self.for_events, self.host)?;
-        enqueue(&mut connection.session, events);
+        connection.request(events);
         // What does not go now goes with `submit`, which also meets any failure again.
         while !connection.session.output().is_empty() && connection.transfer().is_ok() {}
         Ok(())
@@ -122,42 +119,39 @@ impl<'a> Connection<'a> {
         };
         let stream =
             connect().map_err(|error| failed(format!("it cannot connect to {}: {error}", host.address)))?;
-        let mut connection = Connection { host, stream, session: Session::new(host.agreed.cluster) };
-        connection.await_reply(Instant::now())?;
+        let session = Session::new(host.agreed.cluster);
+        let mut connection = Connection { host, stream, session, requested: 0, reply: Reply::default() };
+        connection.await_reply()?;
         Ok(connection)
     }
 
-    /// Makes requests unless they were sent ahead, and repeats them while the replica refuses the first.
-    fn ask(&mut self, request: impl Fn(&mut Session)) -> Result<Reply, Halt> {
-        let began = Instant::now();
-        loop {
-            if !self.session.is_waiting() {
-                request(&mut self.session);
-            }
-            let mut reply = self.await_reply(began)?;
-            if reply.refused != Some(0) {
-                reply.answers.sort_by_key(|(index, _)| *index);
-                reply.states.sort_by_key(|(index, _)| *index);
-                return Ok(reply);
-            }
-            self.host.pause_or_give_up(began, "the replica refuses its requests")?;
+    /// Makes requests for those of these events that have none, as far as the credit goes. So they wait behind the
+    /// clients only once.
+    fn request(&mut self, events: &[Vec<u8>]) {
+        while let request @ [_, ..] = fitting(&events[self.requested..], self.session.credit_left()) {
+            self.session.submit(
+                self.requested as u64,
+                request.len() as u32,
+                request.iter().map(Vec::as_slice),
+            );
+            self.requested += request.len();
         }
     }
 
-    fn await_reply(&mut self, began: Instant) -> Result<Reply, Halt> {
-        let mut reply = Reply::default();
+    fn await_reply(&mut self) -> Result<(), Halt> {
+        let began = Instant::now();
         while self.session.is_waiting() {
             match self.transfer() {
-                Ok(()) => self.receive(&mut reply)?,
+                Ok(()) => self.receive()?,
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
-                    self.host.pause_or_give_up(began, "its requests get no answer")?;
+                    self.host.pause_or_give_up(began)?;
                 }
                 Err(error) => {
                     return Err(failed(format!("its connection to {}: {error}", self.host.address)));
                 }
             }
         }
-        Ok(reply)
+        Ok(())
     }
 
     fn transfer(&mut self) -> io::Result<()> {
@@ -173,7 +167,8 @@ impl<'a> Connection<'a> {
         Ok(())
     }
 
-    fn receive(&mut self, reply: &mut Reply) -> Result<(), Halt> {
+    fn receive(&mut self) -> Result<(), Halt> {
+        let reply = &mut self.reply;
         while let Some(event) = self.session.poll_event().map_err(failed)? {
             match event {
                 SessionEvent::Answers { tag, answers, .. } => {
@@ -192,9 +187,7 @@ impl<'a> Connection<'a> {
                         reply.states.push((state.index, state.state.map(<[u8]>::to_vec)));
                     }
                 }
-                SessionEvent::Refused { tag, .. } => {
-                    reply.refused = Some(reply.refused.map_or(tag, |first| first.min(tag)))
-                }
+                SessionEvent::Refused { .. } => return Err(failed("the replica refuses its requests")),
                 SessionEvent::Welcome(_) | SessionEvent::Pong => {}
             }
         }
@@ -204,20 +197,17 @@ impl<'a> Connection<'a> {
 
 impl Host {
     /// Between two tries of something that has not moved since `since`.
-    fn pause_or_give_up(&self, since: Instant, why: &str) -> Result<(), Halt> {
+    fn pause_or_give_up(&self, since: Instant) -> Result<(), Halt> {
         self.pause(AGAIN_AFTER)?;
         self.check_leads()?;
-        if since.elapsed() < GIVEN_UP_AFTER { Ok(()) } else { Err(failed(why)) }
+        if since.elapsed() < GIVEN_UP_AFTER { Ok(()) } else { Err(failed("its requests get no answer")) }
     }
 }
 
-/// Makes requests for the first of these events, as far as the credit goes. So they wait behind the clients only once.
-fn enqueue(session: &mut Session, events: &[Vec<u8>]) {
-    let mut at = 0;
-    while let request @ [_, ..] = fitting(&events[at..], session.credit_left()) {
-        session.submit(at as u64, request.len() as u32, request.iter().map(Vec::as_slice));
-        at += request.len();
-    }
+/// Takes all that has come, by its places.
+fn in_order<T>(placed: &mut Vec<(u32, T)>) -> impl Iterator<Item = T> {
+    placed.sort_by_key(|(place, _)| *place);
+    placed.drain(..).map(|(_, item)| item)
 }
 
 /// The first of these events, as far as they go into one request.

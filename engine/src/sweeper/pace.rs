@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use assize_node::sweep::Batching;
+use assize_node::sweep::SMALL_BATCH_EVENTS;
 
 /// What a sweep knows of the clients.
 #[derive(Debug)]
@@ -31,17 +31,17 @@ impl Pace {
             calm_events: 0.0,
             calm_seconds: 0.0,
             idle_for: Duration::ZERO,
-            batch_events: Batching::SMALL.events,
+            batch_events: SMALL_BATCH_EVENTS,
         }
     }
 
-    pub(super) fn batching(&self) -> Batching {
-        Batching { events: self.batch_events, looks_ahead: self.idle_for >= ACTIVE_FOR }
+    pub(super) fn batch_events(&self) -> usize {
+        self.batch_events
     }
 
     /// All of a batch that lies behind a failure is wasted.
     pub(super) fn note_failure(&mut self) {
-        self.batch_events = Batching::SMALL.events;
+        self.batch_events = SMALL_BATCH_EVENTS;
     }
 
     pub(super) fn note_pause(&mut self, pause: Stretch) {
@@ -54,7 +54,7 @@ impl Pace {
     pub(super) fn note_batch(&mut self, batch: Stretch) -> Duration {
         self.note_clients(batch);
         if self.idle_for >= ACTIVE_FOR {
-            self.resize(batch.time, BATCH_TIME_MAX / 2);
+            self.resize(batch.time, BATCH_TIME_MAX);
             return Duration::ZERO;
         }
         let held_up = self.held_up_by(batch);
@@ -79,7 +79,7 @@ impl Pace {
 
     fn resize(&mut self, taken: Duration, wanted: Duration) {
         let fitting = self.batch_events as f64 * wanted.div_duration_f64(taken).min(2.0);
-        self.batch_events = (fitting as usize).clamp(Batching::SMALL.events, BATCH_EVENTS_MAX);
+        self.batch_events = (fitting as usize).clamp(SMALL_BATCH_EVENTS, BATCH_EVENTS_MAX);
     }
 }
 
@@ -124,7 +124,7 @@ mod tests {
             let mut passed = Duration::ZERO;
             let mut longest_batch = Duration::ZERO;
             for turn in 0..2000 {
-                let of_sweep = pace.batching().events as u64;
+                let of_sweep = pace.batch_events() as u64;
                 let work = self.sweep_event * of_sweep as u32;
                 let time = work + client_event * self.under_way as u32;
                 let pause = pace.note_batch(Stretch { time, of_sweep, of_clients: self.under_way });
@@ -143,7 +143,7 @@ mod tests {
     #[test]
     fn a23_a_sweep_leaves_active_clients_four_fifths_of_the_time_and_idle_ones_none() {
         for sweep_event in [5, 50, 500].map(Duration::from_micros) {
-            let smallest = sweep_event * Batching::SMALL.events as u32;
+            let smallest = sweep_event * SMALL_BATCH_EVENTS as u32;
             assert_eq!(Core { under_way: 0, sweep_event }.sweep().share_of_sweep, 1.0);
             for under_way in [1, 64, 8000, 32_000] {
                 let Outcome { share_of_sweep, longest_batch } = Core { under_way, sweep_event }.sweep();

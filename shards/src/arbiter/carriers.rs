@@ -9,18 +9,18 @@
 use alloc::vec::Vec;
 
 use assize_domain::{EngineReason, SourceReason};
-use assize_wire::EventKey;
 use assize_wire::canary::{self, Canary};
 use assize_wire::event::{EVENT_HEADER_BYTES, Event};
 use assize_wire::outcome::Status;
 use assize_wire::routing::body_hash;
 use assize_wire::source::{COMMAND_VERSION, Command, SourceId, SweepNote, SweptPlace, carried};
 use assize_wire::version::ENGINE;
+use assize_wire::{DomainId, EventKey};
 
 use super::asks::Asks;
 use super::piece::PieceAt;
 use super::rules::Rules;
-use super::sheet::{Decision, Reply, Sheet, Unrun};
+use super::sheet::{Decision, Reply, Sheet, Step, Unrun};
 use super::stripe::{ChosenStripe, event_at};
 use crate::sources::{Ending, Sources};
 use crate::warden::Seen;
@@ -80,11 +80,32 @@ impl Serial<'_> {
         if let Some(inner) = inner {
             // From here on the step is that of the carried event.
             let step = &mut self.sheet.steps[index];
-            step.offset += EVENT_HEADER_BYTES as u32;
-            step.domain = inner.domain();
+            *step = of_carried(step, inner.domain());
         }
         let new_key = self.asks.decide_key(index, self.rules, self.sheet);
         Some(Decided { index, is_carrier: inner.is_some(), new_key, number })
+    }
+
+    /// How many events behind this sweep's carrier would run if it and each of them were applied. It decides nothing.
+    /// They need the same homes, so each of those sees a failure among them.
+    pub(super) fn count_successors(&self, carrier: &Decided) -> usize {
+        let first = &self.sheet.steps[carrier.index];
+        let Some(SourceNumber { source, number, .. }) = carrier.number.filter(|_| first.runs()) else {
+            return 0;
+        };
+        let span_of = |step: &Step| self.sheet.span_of(step, self.rules.all_shards());
+        let version = self.stripe.versions.get(first.domain);
+        let succeeds = |(step, number): &(&Step, u64)| {
+            if step.decision != Decision::RunUnrecorded || span_of(step) != span_of(first) {
+                return false;
+            }
+            let outer = event_at(self.stripe.bytes(), step);
+            (outer.key(), outer.number()) == (source, Some(*number))
+                && SweepNote::of(&outer).is_some_and(|note| Some(note.version.get()) == version)
+                && carried(&outer).is_some_and(|inner| inner.domain() == first.domain)
+        };
+        let numbers = (number..u64::MAX).map(|before| before + 1);
+        self.sheet.steps[carrier.index + 1..].iter().zip(numbers).take_while(succeeds).count()
     }
 
     /// Takes the event's key and number, unless its piece says that a carried event has found no room (K35).
@@ -144,6 +165,11 @@ impl Serial<'_> {
         step.decision = decision;
         step.claimed_uses = 0;
     }
+}
+
+/// The step of the event of this domain that a carrier has.
+pub(super) fn of_carried(carrier: &Step, domain: DomainId) -> Step {
+    Step { offset: carrier.offset + EVENT_HEADER_BYTES as u32, domain, ..*carrier }
 }
 
 /// Whether one of these events is a carrier.

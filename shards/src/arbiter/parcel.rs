@@ -26,6 +26,8 @@ pub struct Parcel {
     /// By step, a bit for each home that runs it. Only in a held turn can that be another home, so only there is it
     /// noted.
     pub(super) spans: Vec<u64>,
+    /// From this step on, an event that is not applied is the last one that runs (A21).
+    pub(super) ends_at_failure_from: Option<usize>,
     /// By use, its entity.
     pub(super) names: Vec<Name>,
     /// By use, the entity's record, once the home has opened a turn for the rows.
@@ -98,6 +100,7 @@ impl Parcel {
         self.spans.clear();
         self.names.clear();
         self.records.clear();
+        self.ends_at_failure_from = None;
     }
 
     /// Commits a canary's fault: it runs under these versions, and not under those of its stripe.

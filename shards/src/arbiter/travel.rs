@@ -6,7 +6,8 @@
 //!
 //! One *round* of parcels has all events, unless the stripe has carriers. Then a first, empty round asks the homes for
 //! room. If one has none, each carrier ends a round, because the next event depends on whether it has found room (K35).
-//! The carrier of a sweep always ends one, because the next event depends on whether it is applied (A21).
+//! The carrier of a sweep always ends one, because the next event depends on whether it is applied (A21). Only its
+//! *successors* go with it: the next carriers of that sweep. Their homes stop at the first event that is not applied.
 //!
 //! Invariants:
 //! * `away` counts the parcels that are not here, and each of those is at a home of the mask;
@@ -20,7 +21,7 @@ use core::ops::Range;
 
 use assize_wire::ShardId;
 
-use super::carriers::{Decided, Serial};
+use super::carriers::{Decided, Serial, of_carried};
 use super::parcel::{Needs, Parcel};
 use super::piece::{PieceAt, write_preamble};
 use super::rules::Rules;
@@ -51,8 +52,8 @@ pub(super) struct Travel {
 enum Round {
     /// It has no events, and asks the homes for room.
     Probe,
-    /// Its last event is this carrier, which is committed when its piece is back.
-    UpToCarrier(Decided),
+    /// It ends with this carrier and so many successors. They are committed when their pieces are back.
+    UpToCarrier { carrier: Decided, successors: usize },
     /// It has all events that were left.
     #[default]
     Final,
@@ -110,25 +111,59 @@ impl Travel {
 
     /// The previous round of a serial stripe is back. Every home holds its turn, so each gets a parcel of the next.
     pub(super) fn send_next_round(&mut self, serial: &mut Serial<'_>, outbox: &mut Outbox) {
-        if let Round::UpToCarrier(carrier) = core::mem::take(&mut self.round) {
-            let piece = self.pieces[carrier.index].at;
-            serial.commit(carrier, piece);
+        if let Round::UpToCarrier { carrier, successors } = core::mem::take(&mut self.round) {
+            self.commit_carriers(carrier, successors, serial);
         }
         self.round = self.decide_round(serial);
-        let end = match &self.round {
-            Round::UpToCarrier(carrier) => carrier.index + 1,
-            _ => serial.sheet.steps.len(),
-        };
-        self.deal(serial.rules, serial.sheet, self.dealt..end);
+        match self.round {
+            Round::UpToCarrier { carrier: Decided { index, .. }, successors } => {
+                self.deal(serial.rules, serial.sheet, self.dealt..index + 1);
+                self.deal_successors(index, successors, serial);
+            }
+            _ => drop(self.deal(serial.rules, serial.sheet, self.dealt..serial.sheet.steps.len())),
+        }
         self.send(serial.stripe, serial.stripe.mask, outbox);
+    }
+
+    /// Commits a carrier, and those of its successors that have run. The others are still to be decided.
+    fn commit_carriers(&mut self, carrier: Decided, successors: usize, serial: &mut Serial<'_>) {
+        let first = carrier.index;
+        serial.commit(carrier, self.pieces[first].at);
+        for index in (first + 1..=first + successors).take_while(|index| self.pieces[*index].at.is_written())
+        {
+            let successor = serial.decide(index).expect("A21: the event before it was applied");
+            serial.commit(successor, self.pieces[index].at);
+            self.dealt = index + 1;
+        }
+    }
+
+    /// Adds so many successors of the carrier with this index to its parcels. They do not count as dealt until they
+    /// have run.
+    fn deal_successors(&mut self, index: usize, successors: usize, serial: &Serial<'_>) {
+        if successors == 0 {
+            return;
+        }
+        let carrier = &serial.sheet.steps[index];
+        let span = serial.sheet.span_of(carrier, serial.rules.all_shards());
+        for home in shards_in(span, u64::BITS as u16) {
+            let parcel = self.parcel(home);
+            parcel.ends_at_failure_from = Some(parcel.steps.len() - 1);
+            for successor in &serial.sheet.steps[index + 1..][..successors] {
+                parcel.add(&of_carried(successor, carrier.domain), serial.sheet);
+            }
+            parcel.note_span(span);
+        }
     }
 
     /// Decides the next events of a serial stripe, up to the first one whose piece the others depend on.
     fn decide_round(&self, serial: &mut Serial<'_>) -> Round {
         for index in self.dealt..serial.sheet.steps.len() {
             match serial.decide(index) {
-                Some(decided) if decided.is_of_sweep() || decided.is_carrier && self.lacks_room => {
-                    return Round::UpToCarrier(decided);
+                Some(carrier) if carrier.is_of_sweep() => {
+                    return Round::UpToCarrier { successors: serial.count_successors(&carrier), carrier };
+                }
+                Some(carrier) if carrier.is_carrier && self.lacks_room => {
+                    return Round::UpToCarrier { carrier, successors: 0 };
                 }
                 Some(decided) => serial.commit(decided, PieceAt::NONE),
                 None => {}

@@ -9,6 +9,7 @@
 
 use alloc::boxed::Box;
 
+use assize_wire::outcome::Status;
 use assize_wire::{ShardId, Slot};
 
 use super::held::{HeldRunner, HeldTurn, Hosting};
@@ -74,19 +75,26 @@ impl Visit {
 
     /// Does about the work of so many plain events, or stops at a miss. Says how much work it was.
     pub(crate) fn run(&mut self, work: usize, mut hosting: Hosting<'_>) -> usize {
-        let Parcel { stripe, steps, spans, names, records, results, .. } = &mut *self.parcel;
+        let Parcel { stripe, steps, spans, names, records, results, ends_at_failure_from, .. } =
+            &mut *self.parcel;
         let script = stripe.as_ref().expect("the parcel has not run").script(steps, names);
-        match self.waits_for {
+        let mut progress =
+            Progress { next: &mut self.next, results, ends_at_failure_from: *ends_at_failure_from };
+        let done = match self.waits_for {
             WaitsFor::Rows(_) => {
                 let mut runner =
                     StockRunner::new(hosting.rules, script, records, &mut hosting.records, hosting.scratch);
-                run_steps(steps, &mut self.next, results, work, &mut runner)
+                progress.run_steps(steps, work, &mut runner)
             }
             WaitsFor::EarlierTurns => {
                 let mut runner = HeldRunner::new(hosting, self.claimant, script, spans);
-                run_steps(steps, &mut self.next, results, work, &mut runner)
+                progress.run_steps(steps, work, &mut runner)
             }
+        };
+        if progress.has_failed() {
+            steps.truncate(self.next);
         }
+        done
     }
 
     /// Ends a visit that has run. The parcel goes back with its pieces, and says whether this home has room (D5).
@@ -118,24 +126,34 @@ impl Visit {
     }
 }
 
-/// The one loop in which every parcel runs. It goes on at `next`, and says how much work it has done.
-#[inline(always)]
-fn run_steps(
-    steps: &[Step],
-    next: &mut usize,
-    results: &mut Results,
-    work: usize,
-    host: &mut impl Host,
-) -> usize {
-    let mut done = 0;
-    let fuel = host.rules().fuel();
-    while *next < steps.len() && done + fuel.as_work() < work {
-        host.prepare(*next);
-        let Some(ran) = results.run_step(steps, *next, host) else {
-            return done + host.after_miss(results.missed_step(*next), work);
-        };
-        done += host.after_run(ran);
-        *next += ran;
+/// How far a parcel has run.
+struct Progress<'a> {
+    next: &'a mut usize,
+    results: &'a mut Results,
+    ends_at_failure_from: Option<usize>,
+}
+
+impl Progress<'_> {
+    /// The one loop in which every parcel runs. It goes on at `next`, and says how much work it has done.
+    #[inline(always)]
+    fn run_steps(&mut self, steps: &[Step], work: usize, host: &mut impl Host) -> usize {
+        let mut done = 0;
+        let fuel = host.rules().fuel();
+        while *self.next < steps.len() && done + fuel.as_work() < work && !self.has_failed() {
+            host.prepare(*self.next);
+            let Some(ran) = self.results.run_step(steps, *self.next, host) else {
+                return done + host.after_miss(self.results.missed_step(*self.next), work);
+            };
+            done += host.after_run(ran);
+            *self.next += ran;
+        }
+        done
     }
-    done
+
+    /// Whether the last event that has run ends the parcel.
+    #[inline(always)]
+    fn has_failed(&self) -> bool {
+        self.ends_at_failure_from.is_some_and(|from| from < *self.next)
+            && self.results.pieces[*self.next - 1].status != Status::Applied
+    }
 }

@@ -3,15 +3,16 @@
 //! A step has a range of hashes. It takes the records of that range and the list of runs at one moment. So a walk meets
 //! an entity exactly once if that exists all the while, wherever it moves in between.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use assize_wire::{DomainId, EntityId, LogicVersions, Slot};
 
 use super::Store;
 use crate::limits::CHECKPOINT_STEP_ENTITIES;
-use crate::lsm::memtable::NOBODY;
+use crate::lsm::memtable::{Entities, NOBODY};
 use crate::lsm::runs::{Reading, Row};
+use crate::name::Name;
 
 /// One step of a walk. Its states may be unpublished, so they only tell which entities are worth a read (C8).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,12 +43,26 @@ pub(crate) struct Scans {
 struct Step {
     ask: u64,
     domain: DomainId,
-    /// What the records say, which counts before any row. Nothing: the entity is absent.
-    records: BTreeMap<EntityId, Option<Option<Vec<u8>>>>,
+    /// What the records say, which counts before any row.
+    found: Vec<Found>,
     reading: Reading,
     /// The rows that batches of history had. They count last.
     unwritten: Vec<u8>,
     scanned: Scanned,
+}
+
+/// What a record or a row says of an entity.
+struct Found {
+    place: u32,
+    id: EntityId,
+    /// As [`Scanned`] has it, unless the entity is absent.
+    state: Option<Option<Vec<u8>>>,
+}
+
+impl Found {
+    fn new(name: &Name, state: Option<Option<Vec<u8>>>, entities: &Entities) -> Found {
+        Found { place: (entities.hash(name) >> 32) as u32, id: name.id(), state }
+    }
 }
 
 impl Store {
@@ -75,20 +90,23 @@ impl Store {
         }
         let Scans { reading, done, .. } = &mut self.scans;
         let before: usize = done.len();
-        for Step { ask, domain, mut records, reading, unwritten, scanned } in
+        for Step { ask, domain, mut found, reading, unwritten, scanned } in
             reading.extract_if(.., |step| step.reading.poll(&mut self.disk))
         {
             let rows = reading.range.rows().into_iter().map(|(_, row)| row).chain(Row::all_in(&unwritten));
             for row in rows.filter(|row| row.name().domain() == domain) {
-                records
-                    .entry(row.name().id())
-                    .or_insert_with(|| row.state().get().map(|state| Some(state.to_vec())));
+                found.push(Found::new(
+                    &row.name(),
+                    row.state().get().map(|state| Some(state.to_vec())),
+                    &self.entities,
+                ));
             }
-            let place = |id: EntityId| (self.entities.hash(&crate::name::Name::new(domain, id)) >> 32) as u32;
-            let mut entities: Vec<_> =
-                records.into_iter().filter_map(|(id, state)| Some((id, state?))).collect();
-            entities.sort_by_cached_key(|(id, _)| place(*id));
-            let places: Vec<u32> = entities.iter().map(|(id, _)| place(*id)).collect();
+            // The order of equal keys stays, so the newest word on each entity comes first.
+            found.sort_by_cached_key(|found| (found.place, found.id));
+            found.dedup_by_key(|found| found.id);
+            let present =
+                found.into_iter().filter_map(|Found { place, id, state }| Some(((id, state?), place)));
+            let (entities, places) = present.unzip();
             done.push_back((ask, Scanned { entities, places, ..scanned }));
         }
         done.len() > before
@@ -109,7 +127,7 @@ impl Store {
             ask,
             domain,
             unwritten: unwritten.flat_map(|row| row.0).copied().collect(),
-            records: found.into_iter().map(|at| (entities.name(at).id(), state(at))).collect(),
+            found: found.into_iter().map(|at| Found::new(entities.name(at), state(at), entities)).collect(),
             reading: Reading::begin(entities.runs.now().read(hashes), &mut self.disk),
             scanned: Scanned { next, logic, examined: self.scans.examined, ..Scanned::default() },
         }

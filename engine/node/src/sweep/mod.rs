@@ -63,25 +63,15 @@ pub trait Cluster {
     /// run them by then.
     fn submit(&mut self, events: &[Vec<u8>]) -> impl Future<Output = Result<Vec<Answer>, Halt>>;
 
-    /// The next [`Cluster::submit`] will have these events, and they may run from now on. Scans and reads come first.
+    /// The next [`Cluster::submit`] will begin with these events, and they may run from now on. A later call has the same
+    /// ones first.
     fn send_ahead(&mut self, _: &[Vec<u8>]) -> impl Future<Output = Result<(), Halt>> {
         async { Ok(()) }
     }
 }
 
-/// How a sweep forms its batches. No choice changes which events it has applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Batching {
-    /// A batch ends with the step that brings it to so many events. Clients wait behind it.
-    pub events: usize,
-    /// It finds the next batch while one runs. That serves only if no pause lies between them.
-    pub looks_ahead: bool,
-}
-
-impl Batching {
-    /// The least that keeps a sweep going at a fair rate.
-    pub const SMALL: Batching = Batching { events: 500, looks_ahead: false };
-}
+/// The least that keeps a sweep going at a fair rate. See [`Sweep::set_batch_events`].
+pub const SMALL_BATCH_EVENTS: usize = 500;
 
 /// How an event has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,9 +119,7 @@ pub struct Sweep {
     senders: Option<Senders>,
     /// From here on it looks for the id of its next sender. No two tries share one, so an open shuts earlier tries out.
     sender_from: u64,
-    batching: Batching,
-    /// The batch behind the last one. It counts only while `senders` does.
-    ahead: Option<Batch>,
+    batch_events: usize,
     /// The last batch has stopped, so the next one has only one event.
     has_stopped: bool,
     /// Entities that this replica has looked at.
@@ -150,6 +138,13 @@ struct Batch {
     tasks: Vec<Task>,
     /// Where the walk goes on once they are applied.
     next: Place,
+    steps: usize,
+}
+
+impl Batch {
+    fn at(next: Place) -> Batch {
+        Batch { tasks: Vec::new(), next, steps: 0 }
+    }
 }
 
 impl Sweep {
@@ -171,8 +166,7 @@ impl Sweep {
             bookmark: Bookmark::first(agreed.shard_count),
             senders: None,
             sender_from: random,
-            batching: Batching::SMALL,
-            ahead: None,
+            batch_events: SMALL_BATCH_EVENTS,
             has_stopped: false,
             seen: 0,
             swept: 0,
@@ -204,9 +198,9 @@ impl Sweep {
         self.swept
     }
 
-    /// For the next batches. They begin as [`Batching::SMALL`].
-    pub fn set_batching(&mut self, batching: Batching) {
-        self.batching = batching;
+    /// Each later batch ends with the step that brings it to so many events. No choice changes which events are applied.
+    pub fn set_batch_events(&mut self, events: usize) {
+        self.batch_events = events;
     }
 
     /// The source in which 0.4.0 has kept the place of this version.
@@ -234,7 +228,6 @@ impl Sweep {
     /// # Errors
     /// [`Halt`]
     pub async fn catch_up(&mut self, cluster: &mut impl Cluster) -> Result<(), Halt> {
-        self.ahead = None;
         self.bookmark.catch_up(self.names.read(cluster, self.agreed.shard_count).await?);
         Ok(())
     }
@@ -267,15 +260,8 @@ impl Sweep {
                 self.open(cluster).await?
             }
         };
-        let mut batch = match self.ahead.take().filter(|ahead| ahead.next <= until) {
-            Some(batch) => batch,
-            None => self.look(cluster, self.bookmark.place, until).await?,
-        };
-        if self.has_stopped && batch.tasks.len() > 1 {
-            batch.tasks.truncate(1);
-            batch.next = batch.tasks[0].place;
-        }
-        let stop = self.apply(cluster, &mut senders.events, &batch, until).await?;
+        let mut batch = Batch::at(self.bookmark.place);
+        let stop = self.apply(cluster, &mut senders.events, &mut batch, until).await?;
         self.has_stopped = stop.is_some();
         if let Some(why) = stop {
             return Ok(Advance::Stopped(why));
@@ -295,7 +281,8 @@ impl Sweep {
         if self.bookmark.is_stored || !self.job.may_repeat() || self.seen >= STORED_FROM_ENTITIES {
             return Ok(self.is_complete());
         }
-        let batch = self.look(cluster, self.bookmark.place, until).await?;
+        let mut batch = Batch::at(self.bookmark.place);
+        while batch.tasks.is_empty() && self.extend(cluster, &mut batch, until).await? {}
         if batch.tasks.is_empty() {
             self.bookmark.place = self.bookmark.place.max(batch.next);
         }
@@ -317,61 +304,57 @@ impl Sweep {
         Sender::open(cluster, name, self.bookmark.shards.into(), key).await
     }
 
-    async fn look(&mut self, cluster: &mut impl Cluster, from: Place, until: Place) -> Result<Batch, Halt> {
+    /// Takes the next step of the walk. False if the batch was complete.
+    async fn extend(
+        &mut self,
+        cluster: &mut impl Cluster,
+        batch: &mut Batch,
+        until: Place,
+    ) -> Result<bool, Halt> {
+        let until = until.min(Place::end(self.bookmark.shards));
+        let events = if self.has_stopped { 1 } else { self.batch_events };
+        let steps = (BATCH_STEPS * self.batch_events).div_ceil(SMALL_BATCH_EVENTS);
+        if batch.next >= until || batch.tasks.len() >= events || batch.steps == steps {
+            return Ok(false);
+        }
         let walk = Walk {
             domains: &self.domains,
             domain: self.logic.domain,
             routing: self.agreed.routing(),
             shards: self.bookmark.shards,
         };
-        let until = until.min(Place::end(self.bookmark.shards));
-        let mut batch = Batch { tasks: Vec::new(), next: from };
-        for _ in 0..(BATCH_STEPS * self.batching.events).div_ceil(Batching::SMALL.events) {
-            if batch.next >= until || batch.tasks.len() >= self.batching.events {
-                break;
-            }
-            let (found, next) = walk.step(cluster, batch.next, until).await?;
-            self.seen += found.len() as u64;
-            batch.tasks.extend(self.job.tasks(self.domain(), &found, &self.agreed));
-            batch.next = next;
+        let (found, next) = walk.step(cluster, batch.next, until).await?;
+        self.seen += found.len() as u64;
+        batch.tasks.extend(self.job.tasks(self.domain(), &found, &self.agreed));
+        batch.next = next;
+        batch.steps += 1;
+        if self.has_stopped && batch.tasks.len() > 1 {
+            batch.tasks.truncate(1);
+            batch.next = batch.tasks[0].place;
         }
-        Ok(batch)
+        Ok(true)
     }
 
-    /// Moves the bookmark over the tasks up to the first that fails, and says why that one has.
+    /// Fills the batch, whose first events run meanwhile. Then moves the bookmark over the tasks up to the first that
+    /// fails, and says why that one has.
     async fn apply(
         &mut self,
         cluster: &mut impl Cluster,
         sender: &mut Sender,
-        Batch { tasks, next }: &Batch,
+        batch: &mut Batch,
         until: Place,
     ) -> Result<Option<String>, Halt> {
-        let is_carried = !self.job.may_repeat();
-        if is_carried && !tasks.is_empty() && !cluster.engine().carries_sweeps() {
-            return Ok(Some(NEEDS_UPGRADE.into()));
-        }
         let mut events = Vec::new();
         let mut unsendable = None;
-        for task in tasks {
-            let place = is_carried.then_some(task.place);
-            let event = task.event.as_ref().map_err(String::clone).and_then(|event| {
-                let encoded = sender.encode(self.logic, event, place);
-                encoded.map_err(|_| format!("its event for {} is too long", task.name(self.domain())))
-            });
-            match event {
-                Ok(event) => events.push(event),
-                Err(why) => {
-                    unsendable = Some(why);
-                    break;
-                }
-            }
-        }
-        if self.batching.looks_ahead && !events.is_empty() {
+        while unsendable.is_none() && self.extend(cluster, batch, until).await? {
+            let mut new = batch.tasks[events.len()..].iter();
+            let engine = cluster.engine();
+            let encode = |task| self.encode(task, sender, engine).map(|event| events.push(event));
+            unsendable = new.try_for_each(encode).err();
             cluster.send_ahead(&events).await?;
-            self.ahead = Some(self.look(cluster, *next, until).await?);
         }
         let answers = if events.is_empty() { Vec::new() } else { cluster.submit(&events).await? };
-        for (task, answer) in tasks.iter().zip(answers) {
+        for (task, answer) in batch.tasks.iter().zip(answers) {
             if answer.status != Status::Applied {
                 return self.explain(task, &answer).map(Some);
             }
@@ -380,6 +363,17 @@ impl Sweep {
             self.swept += task.entities;
         }
         Ok(unsendable)
+    }
+
+    /// A task's event under the next number, or why it cannot be sent.
+    fn encode(&self, task: &Task, sender: &mut Sender, engine: EngineVersion) -> Result<Vec<u8>, String> {
+        let is_carried = !self.job.may_repeat();
+        if is_carried && !engine.carries_sweeps() {
+            return Err(NEEDS_UPGRADE.into());
+        }
+        let event = task.event.as_ref().map_err(String::clone)?;
+        let encoded = sender.encode(self.logic, event, is_carried.then_some(task.place));
+        encoded.map_err(|_| format!("its event for {} is too long", task.name(self.domain())))
     }
 
     /// Why the job waits at this entity. It is a [`Halt`] if the failure has nothing to do with the entity.

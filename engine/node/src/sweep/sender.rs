@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use assize_domain::{Payload, SourceReason};
-use assize_wire::event::{EventError, encode_numbered};
+use assize_wire::event::{EVENT_HEADER_BYTES, EventError, encode_numbered};
 use assize_wire::outcome::Status;
 use assize_wire::source::{COMMAND_VERSION, Command, Progress, SWEEP_CARRIER_VERSION, SweepNote};
 use assize_wire::version::ENGINE;
@@ -48,11 +48,12 @@ impl Sender {
         place: Option<Place>,
     ) -> Result<Vec<u8>, EventError> {
         self.numbered += 1;
-        let mut event = Vec::new();
+        let room = 2 * (EVENT_HEADER_BYTES + size_of::<SweepNote>()) + payload.bytes.len();
+        let mut event = Vec::with_capacity(room);
         encode_numbered(&mut event, self.key, self.numbered, logic.domain, payload.version, &payload.bytes)?;
         let Some(place) = place else { return Ok(event) };
         event.extend(SweepNote { place: place.encode(), version: logic.version.into() }.as_bytes());
-        let mut carrier = Vec::new();
+        let mut carrier = Vec::with_capacity(room);
         encode_numbered(&mut carrier, self.key, self.numbered, ENGINE, SWEEP_CARRIER_VERSION, &event)?;
         Ok(carrier)
     }

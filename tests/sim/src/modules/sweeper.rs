@@ -15,7 +15,7 @@ use assize_domain::DomainRegistry;
 use assize_module::Sweeping;
 use assize_node::CoreMessage;
 use assize_node::agreed::Agreed;
-use assize_node::sweep::{Advance, Answer, Batching, Cluster, Halt, Place, Sweep};
+use assize_node::sweep::{Advance, Answer, Cluster, Halt, Place, SMALL_BATCH_EVENTS, Sweep};
 use assize_shards::Scanned;
 use assize_wal::memory::Random;
 use assize_wire::frame::FrameKind;
@@ -282,9 +282,8 @@ impl Line {
         true
     }
 
-    fn draw_batching(&mut self) -> Batching {
-        let events = if self.random.below(2) == 0 { 1 } else { Batching::SMALL.events };
-        Batching { events, looks_ahead: self.random.below(2) == 0 }
+    fn draw_batch_events(&mut self) -> usize {
+        if self.random.below(2) == 0 { 1 } else { SMALL_BATCH_EVENTS }
     }
 
     /// Follows the bookmark, and moves it to the end if this replica leads.
@@ -295,7 +294,7 @@ impl Line {
             if !self.desk.standing.get().leads {
                 return Err(Halt::Waits);
             }
-            sweep.set_batching(self.draw_batching());
+            sweep.set_batch_events(self.draw_batch_events());
             let advance = sweep.advance(self, Place::MAX).await;
             trace!(
                 "version {}, {:?}: {advance:?} at {:x?}",
