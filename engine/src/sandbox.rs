@@ -18,6 +18,8 @@ use serde_json::{Value, json};
 struct Line {
     /// A new number begins without entities.
     sandbox: u64,
+    /// The identity that submits.
+    caller: Option<String>,
     request: Request,
 }
 
@@ -47,9 +49,12 @@ pub(crate) fn serve(module: &Path) -> Result<(), String> {
     let mut sandboxes = BTreeMap::new();
     for line in io::stdin().lines().map_while(Result::ok) {
         let ended = serde_json::from_str(&line).map_err(|error| error.to_string()).and_then(
-            |Line { sandbox, request }| {
+            |Line { sandbox, caller, request }| {
                 let sandbox = sandboxes.entry(sandbox).or_insert_with(|| Sandbox::of(domains.clone()));
-                quietly(|| answer(sandbox, request, description.as_deref()))
+                quietly(|| {
+                    sandbox.act_as(caller.as_deref());
+                    answer(sandbox, request, description.as_deref())
+                })
             },
         );
         let mut reply = ended.map_or_else(|error| json!({"error": error}), |value| json!({"value": value}));

@@ -46,7 +46,7 @@ mod timers;
 pub mod warden;
 mod work;
 
-pub use arbiter::{Dictated, DomainCall, PanicGuard, Purpose, Variant, Witness};
+pub use arbiter::{AskedQuery, Dictated, DomainCall, PanicGuard, Purpose, Variant, Witness};
 pub use assize_wire::manifest::Ordered as OrderedSlot;
 pub use budget::Budget;
 pub use checkpoint::{

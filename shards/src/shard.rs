@@ -326,9 +326,9 @@ impl Shard {
         self.serve_reads();
     }
 
-    /// Runs the query with these bytes, which names the entities of `read`. Its answer is the one state of a read.
-    pub fn handle_query(&mut self, read: &ReadRequest, event: Vec<u8>, now: StreamTime) {
-        self.home.push_query(read, event, now);
+    /// Runs a query, which names the entities of `read`. Its answer is the one state of a read.
+    pub fn handle_query(&mut self, read: &ReadRequest, query: crate::AskedQuery, now: StreamTime) {
+        self.home.push_query(read, query, now);
     }
 
     /// Drops the queries that have not ended and whose token is named. Returns their tokens: they get no answer.

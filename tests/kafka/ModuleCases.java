@@ -39,6 +39,33 @@ final class ModuleCases {
         Site.require(state.key().equals("tally/counter:7") && state.value().contains("\"total\":15"), state);
     }
 
+    /** S34, S35: it writes only what it may follow, copies an internal event to the bad records, and stops at a right. */
+    static void narrowRights(Shop shop) throws Exception {
+        shop.domain = "tally";
+        shop.tls = shop.name + "-tls";
+        shop.kafka = "identity = \"" + shop.tls + "/kafka.pem\"";
+        shop.site.run(0, shop.command("certificates " + shop.tls + " --client kafka"));
+        String list = """
+            [kafka]
+            certificates = ["kafka.client.assize"]
+            may = ["submit tally.add", "submit tally.drop", "submit tally.custom", "follow tally", "sources", "watch", "report"]
+            """;
+        shop.site.write(shop.tls + "/access.toml", list);
+        publish(shop.open(), "callers");
+        shop.connect().submit("hidden", Books.adjust("item:1:1", 1));
+        shop.send(event("add", 5), event("drop", 0), event("custom", 0));
+        shop.await(shop.outcomes, 3);
+        shop.kafka(0, "check", "has the rights");
+        shop.send(event("count", 0));
+        Site.until("the missing right", () -> shop.get("/v1/status").contains("lacks the right `submit tally.count`"));
+        shop.site.write(shop.tls + "/access.toml", list.replace("tally.custom", "tally"));
+        var lines = shop.await(shop.outcomes, 4).stream().map(record -> Books.parse(record.value()))
+            .map(line -> line.get("status").asText() + " " + line.path("response")).toList();
+        long kafka = 0x616b66616bL;
+        Site.require(lines.equals(List.of("applied 5", "invalid null", "applied " + kafka, "applied 1")), lines);
+        Site.require(shop.await(shop.bad, 1).get(0).value().contains("drop"), "another record is bad");
+    }
+
     /** The catalog of modules needs no topic. */
     static void moduleWithItsOwnTopic(Shop shop) throws Exception {
         shop.open().outcomes = shop.name + "-{domain}";

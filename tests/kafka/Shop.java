@@ -19,6 +19,8 @@ final class Shop {
     String in, outcomes, states, positions, program = "assize", domain = "inventory", data;
     /** Further lines of [kafka], [[kafka.in]] and [kafka.out]. */
     String kafka = "", input = "", out = "";
+    /** The folder of its certificates, if it has TLS. */
+    String tls;
 
     Shop(Site site, String name) {
         this.site = site;
@@ -52,9 +54,10 @@ final class Shop {
         return site.example(command("config").get(0), """
             data_directory = "%s"
             cores = { assignments = [{ cpu = 0, shards = [0, 1] }], pin = false }
-            listen = { client = "%s", http = "%s" }
+            listen = { client = "%s", http = "%s", without_certificate = "%s" }
             %s
-            """.formatted(data, site.address(name + "-client"), http(), sizes)) + """
+            %s
+            """.formatted(data, site.address(name + "-client"), http(), tls == null ? "auto" : "loopback", sizes, security())) + """
             [kafka]
             %s
             bad_records = "%s"
@@ -70,6 +73,13 @@ final class Shop {
             %s
             """.formatted(site.plainBrokers(), bad, kafka, in, domain, input, outcomes,
                 positions, states == null ? "" : "states = \"" + states + "\"", out);
+    }
+
+    private String security() {
+        return tls == null ? "" : """
+            tls = { identity = "%s/replica-0.pem", access = "%1$s/access.toml" }
+            modules.publish_on_loopback = true
+            """.formatted(tls);
     }
 
     /** Creates the topics, and starts a new replica. */

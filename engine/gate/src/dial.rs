@@ -8,13 +8,12 @@ use std::time::Duration;
 use assize_node::access::Right;
 use assize_tls::{Credentials, Identity, Keys, Protocol, Stream, TlsError};
 use assize_wire::ReplicaId;
-use assize_wire::submitters::Submitter;
+use assize_wire::submitters::{ENGINE_NAME, Submitter};
 use rustls::{CommonState, Connection};
 use tokio::io::AsyncWriteExt;
 use tokio_rustls::TlsConnector;
 
 use crate::accept::{answer, explained, introduction};
-use crate::list::ENGINE_NAME;
 use crate::trust::Own;
 use crate::{Admitted, Gate, Io, Port, Proof};
 
@@ -111,31 +110,29 @@ impl Gate {
     /// As [`Gate::dial`].
     pub async fn dial_http(&self, replica: usize, address: (&str, u16)) -> io::Result<Box<dyn Io>> {
         let connect = || tokio::net::TcpStream::connect(address);
-        match self.shake_hands(connect().await?, replica, Protocol::Http).await {
+        match self.shake_hands(connect().await?, replica, None).await {
             Err(error) if self.falls_back(&error) => Ok(Box::new(connect().await?)),
             shaken => shaken,
         }
     }
 
-    /// A connection to this replica's own client port, in the engine's name.
+    /// A connection to this replica's own client port, in the name of an HTTP caller or else of the engine.
     ///
     /// # Errors
     /// As [`Gate::dial`].
-    pub async fn dial_own(&self, address: SocketAddr) -> io::Result<Box<dyn Io>> {
-        self.shake_hands(
-            tokio::net::TcpStream::connect(address).await?,
-            self.replica.into(),
-            Protocol::Gateway,
-        )
-        .await
+    pub async fn dial_own(&self, address: SocketAddr, by: Submitter) -> io::Result<Box<dyn Io>> {
+        let by = Submitter::named(by.name().unwrap_or(ENGINE_NAME));
+        self.shake_hands(tokio::net::TcpStream::connect(address).await?, self.replica.into(), by).await
     }
 
+    /// With a name it is a gateway that acts for that identity. Otherwise it speaks HTTP.
     async fn shake_hands(
         &self,
         socket: tokio::net::TcpStream,
         replica: usize,
-        protocol: Protocol,
+        acting_for: Option<Submitter>,
     ) -> io::Result<Box<dyn Io>> {
+        let protocol = acting_for.map_or(Protocol::Http, |_| Protocol::Gateway);
         socket.set_nodelay(true)?;
         let trust = self.trust();
         let Some(Own { keys, replicas }) = &trust.own else { return Ok(Box::new(socket)) };
@@ -143,11 +140,9 @@ impl Gate {
         let shaken = TlsConnector::from(config).connect(name, socket).await;
         let mut stream = shaken.map_err(|error| explained(error, keys, None))?;
         self.check_callee(stream.get_ref().1)?;
-        if protocol == Protocol::Gateway {
+        if let Some(by) = acting_for {
             let secrets = trust.secrets_on_side(stream.get_ref().1);
-            stream
-                .write_all(&introduction(&secrets[0], Submitter::named(ENGINE_NAME).unwrap_or_default()))
-                .await?;
+            stream.write_all(&introduction(&secrets[0], by)).await?;
         }
         Ok(Box::new(stream))
     }

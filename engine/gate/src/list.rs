@@ -4,14 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use assize_domain::DomainRegistry;
-use assize_node::access::{ModuleName, Right};
+use assize_node::access::{EventName, ModuleName, Right};
 use assize_tls::{Certificate, is_uri, read_text, sha256};
-use assize_wire::submitters::Submitter;
+use assize_wire::submitters::{ENGINE_NAME, Submitter};
 use rustls::pki_types::DnsName;
 use serde::Deserialize;
-
-/// The name under which the engine submits events of its own.
-pub(crate) const ENGINE_NAME: &str = "assize";
 
 #[derive(Debug, Default)]
 pub(crate) struct AccessList {
@@ -67,23 +64,29 @@ impl AccessList {
         self
     }
 
-    /// An alarm for each right to submit whose domain the cluster lacks, and nobody may publish.
+    /// An alarm for each right whose domain or event the cluster lacks, and nobody may publish.
     pub(crate) fn misspelt(&self, domains: &DomainRegistry) -> Vec<String> {
         let all = || self.rights.iter().flat_map(|(by, rights)| rights.iter().map(move |right| (by, *right)));
-        let is_known = |name: ModuleName| {
-            domains.iter().any(|domain| ModuleName::of(domain.name()) == Some(name))
-                || all().any(|(_, right)| right == Right::PublishAll || right == Right::Publish(name))
+        let may_come = |name: ModuleName| {
+            all().any(|(_, right)| right == Right::PublishAll || right == Right::Publish(name))
         };
+        let is_known =
+            |name: ModuleName| domains.iter().any(|domain| ModuleName::of(domain.name()) == Some(name));
         let words = |(by, right): (&Submitter, Right)| {
+            let (domain, lacking) = match right {
+                Right::SubmitTo(name) | Right::ReadOf(name) | Right::FollowOf(name) if !is_known(name) => {
+                    (name, "domain")
+                }
+                Right::SubmitEvent(name) if !is_known(name.domain()) => (name.domain(), "domain"),
+                Right::SubmitEvent(name) if !name.is_known(domains) => (name.domain(), "event"),
+                _ => return None,
+            };
             let right = right.name(domains);
-            format!(
-                "the access list gives {by} `{right}`, but there is no such domain, and nobody may publish it"
-            )
+            (!may_come(domain)).then(|| {
+                format!("the access list gives {by} `{right}`, but there is no such {lacking}, and nobody may publish it")
+            })
         };
-        all()
-            .filter(|(_, right)| matches!(right, Right::SubmitTo(name) if !is_known(*name)))
-            .map(words)
-            .collect()
+        all().filter_map(words).collect()
     }
 
     fn add(&mut self, name: &str, section: Section, domains: &DomainRegistry) -> Result<(), String> {
@@ -160,10 +163,17 @@ pub(crate) fn identity_named(name: &str) -> Result<Submitter, String> {
     by.ok_or_else(|| "a name has 1 to 32 ASCII letters, digits and `-_.@`".to_owned())
 }
 
-fn right_to_publish(text: &str) -> Option<Right> {
-    match text.strip_prefix("publish ")? {
-        "*" => Some(Right::PublishAll),
-        name => ModuleName::of(name).map(Right::Publish),
+/// A right that names a domain or an event, which need not exist yet.
+fn right_by_name(text: &str) -> Option<Right> {
+    match text.split_once(' ')? {
+        ("submit", name) => {
+            ModuleName::of(name).map(Right::SubmitTo).or(EventName::of(name).map(Right::SubmitEvent))
+        }
+        ("read", name) => ModuleName::of(name).map(Right::ReadOf),
+        ("follow", name) => ModuleName::of(name).map(Right::FollowOf),
+        ("publish", "*") => Some(Right::PublishAll),
+        ("publish", name) => ModuleName::of(name).map(Right::Publish),
+        _ => None,
     }
 }
 
@@ -172,9 +182,12 @@ pub(crate) fn right(text: &str, domains: &DomainRegistry) -> Result<Right, Strin
     let of_domains = domains.iter().map(|domain| Right::Submit(domain.id()));
     let all: BTreeMap<String, Right> =
         of_domains.chain(Right::OF_CLIENTS).map(|right| (right.name(domains), right)).collect();
-    let of_module = text.strip_prefix("submit ").and_then(ModuleName::of).map(Right::SubmitTo);
-    all.get(text).copied().or(of_module).or(right_to_publish(text)).ok_or_else(|| {
-        format!("{text:?} is no right; there are {:?}, \"submit NAME\" and \"publish NAME\"", all.keys())
+    all.get(text).copied().or(right_by_name(text)).ok_or_else(|| {
+        format!(
+            "{text:?} is no right; there are {:?}, \"submit DOMAIN\", \"read DOMAIN\", \"follow DOMAIN\", \"publish DOMAIN\", and \
+             \"submit DOMAIN.EVENT\" with a name of up to 64 bytes",
+            all.keys()
+        )
     })
 }
 
@@ -205,6 +218,9 @@ mod tests {
         for (text, words) in [
             ("[a]\nmay = ['write']", "\"submit inventory\""),
             ("[a]\nmay = ['submit Bank']", "no right"),
+            ("[a]\nmay = ['submit bank.']", "no right"),
+            ("[a]\nmay = ['submit bank.*']", "no right"),
+            ("[a]\nmay = ['read bank.account']", "no right"),
             ("[a]\nmay = ['replicate']", "no right"),
             ("[a]\nmay = []\ntokens = ['SECRET']", "not the token"),
             ("[a]\nmay = []\ntokens = 'SECRET'", "line 3"),
@@ -216,6 +232,23 @@ mod tests {
         ] {
             let said = parse(text).unwrap_err();
             assert!(said.contains(words) && !said.contains("SECRET"), "{text}: {said}");
+        }
+    }
+
+    #[test]
+    fn s30_a_right_for_what_nobody_can_bring_is_an_alarm() {
+        let mut domains = DomainRegistry::new();
+        domains.register(assize_inventory::InventoryDomain).unwrap();
+        let alarms = |may: &str| parse(&format!("a.may = [{may}]")).unwrap().misspelt(&domains).concat();
+        assert_eq!(alarms("'submit inventory.adjust', 'read inventory', 'follow bank', 'publish bank'"), "");
+        assert!(
+            alarms("'submit inventory.ajust'")
+                .contains("`submit inventory.ajust`, but there is no such event")
+        );
+        for right in ["submit bank", "submit bank.open", "read bank", "follow bank"] {
+            assert!(
+                alarms(&format!("'{right}'")).contains(&format!("`{right}`, but there is no such domain"))
+            );
         }
     }
 

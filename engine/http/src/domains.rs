@@ -43,5 +43,5 @@ const COMPARES_WRONGLY: &str = "its interpreter compares a negative bigint with 
 
 /// That of the newest version, whichever is in force.
 pub(crate) fn schema(domains: &DomainRegistry, id: DomainId) -> Option<Value> {
-    Some(domains.notation(id)?.schema()?.to_json(domains.newest_of(id)?))
+    Some(domains.notation(id)?.schema()?.for_callers().to_json(domains.newest_of(id)?))
 }

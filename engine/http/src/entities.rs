@@ -4,6 +4,7 @@ use assize_api::{EntityAnswer, ReadConsistency};
 use assize_client::{EntityRead, NewEvent};
 use assize_domain::notation::DomainName;
 use assize_domain::{DomainRegistry, Mention, Payload};
+use assize_node::access::Caller;
 use assize_wire::{DomainId, EntityId, Slot};
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
@@ -13,10 +14,8 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::gateway::Order;
-use crate::guard::Acting;
-use crate::notation::{
-    base64, domain_name, domain_of, entity_name, entity_of, inspected, inspection_of, state_shown,
-};
+use crate::guard::{Acting, readable};
+use crate::notation::{base64, domain_name, entity_name, entity_of, inspected, inspection_of, state_shown};
 use crate::{After, Faces, Problem};
 
 /// What may be asked for.
@@ -45,11 +44,11 @@ pub(crate) fn entity_answer(
 }
 
 pub(crate) async fn read(
-    Acting(faces, _): Acting,
+    Acting(faces, caller): Acting,
     path: Result<Path<(String, String)>, PathRejection>,
     query: Result<Query<ReadQuery>, QueryRejection>,
 ) -> Response {
-    match answer(&faces, path, query).await {
+    match answer(&faces, &caller, path, query).await {
         Ok(answer) => Json(answer).into_response(),
         Err(problem) => problem.into_response(),
     }
@@ -57,10 +56,11 @@ pub(crate) async fn read(
 
 /// A verified read: it puts an event into the log, and its key is known for as long as any. What only reads does not.
 pub(crate) async fn verify(
-    Acting(faces, _): Acting,
+    Acting(faces, caller): Acting,
     path: Result<Path<(String, String)>, PathRejection>,
 ) -> Response {
-    match answer(&faces, path, Ok(Query(ReadQuery { consistency: ReadConsistency::Verified }))).await {
+    match answer(&faces, &caller, path, Ok(Query(ReadQuery { consistency: ReadConsistency::Verified }))).await
+    {
         Ok(answer) => Json(answer).into_response(),
         Err(problem) => problem.into_response(),
     }
@@ -68,13 +68,14 @@ pub(crate) async fn verify(
 
 async fn answer(
     faces: &Faces,
+    caller: &Caller,
     path: Result<Path<(String, String)>, PathRejection>,
     query: Result<Query<ReadQuery>, QueryRejection>,
 ) -> Result<EntityAnswer, Problem> {
     let Path((domain, asked)) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let Query(ReadQuery { consistency }) = query.map_err(|error| Problem::malformed(error.body_text()))?;
     let domains = &faces.domains();
-    let domain = domain_of(domains, &DomainName::Name(domain))?;
+    let domain = readable(faces, caller, &DomainName::Name(domain))?;
     let entity = entity_of(domains, domain, &asked)?;
     let within = faces.limits.request_timeout;
     let mut after = None;

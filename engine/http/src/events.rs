@@ -14,7 +14,7 @@ use assize_api::AcceptedAnswer;
 use assize_client::{NewEvent, TransactionError};
 use assize_domain::notation::{DomainName, ExactJson, moment};
 use assize_domain::{DomainRegistry, EngineReason, Payload};
-use assize_node::access::{Caller, Right, is_inspection};
+use assize_node::access::Caller;
 use assize_wire::event::EventError;
 use assize_wire::limits::EVENT_PAYLOAD_BYTES_MAX;
 use assize_wire::outcome::Status;
@@ -36,7 +36,7 @@ use tokio::time::timeout;
 use crate::answer::array;
 use crate::expiry::Ttl;
 use crate::gateway::{Accepted, Order};
-use crate::guard::require;
+use crate::guard::deny;
 use crate::notation::{domain_of, event_of};
 use crate::whole::{Named, Whole, perhaps_number};
 use crate::{Faces, Problem, stamps};
@@ -181,13 +181,17 @@ pub(crate) fn allowed(
 fn may_submit(faces: &Faces, caller: &Caller, event: &NewEvent) -> Result<(), Problem> {
     let members = event.members().map(|member| (member.domain(), member.version(), member.payload()));
     let plain = (!event.is_transaction()).then_some((event.domain, event.version, &event.payload[..]));
+    let domains = faces.domains();
     for (domain, version, payload) in plain.into_iter().chain(members) {
-        let only_reads = || is_inspection(&faces.domains(), domain, version, payload);
-        if caller.check(Right::Submit(domain)).is_err()
-            && caller.check_submit(domain, &faces.domains()).is_err()
-            && !(caller.check(Right::Read).is_ok() && only_reads())
+        caller
+            .check_event(domain, version, payload, &domains)
+            .map_err(|denied| deny(&faces.gate, &denied))?;
+        // Admission would refuse it, too. Here a check hears of it, and no other event of the request has run yet.
+        if domains
+            .newest_of(domain)
+            .is_some_and(|known| assize_domain::is_internal(known.internal_events(), payload))
         {
-            require(&faces.gate, caller, Right::Submit(domain))?;
+            return Err(Problem::unknown(&domains, Some(domain), EngineReason::Internal.words().to_owned()));
         }
     }
     Ok(())

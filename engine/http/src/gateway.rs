@@ -285,6 +285,11 @@ impl Gateway {
         Gateway { by, ..self.clone() }
     }
 
+    /// The identity that it acts for.
+    pub(crate) fn by(&self) -> Submitter {
+        self.by
+    }
+
     pub(crate) fn clock(&self) -> &LeaderClock {
         &self.shared.clock
     }

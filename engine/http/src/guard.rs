@@ -5,8 +5,10 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use assize_domain::notation::DomainName;
 use assize_gate::{Entry, Gate, Happened, Port, Proof, Seat};
-use assize_node::access::{Caller, Right};
+use assize_node::access::{Caller, Denied, Right};
+use assize_wire::DomainId;
 use axum::Json;
 use axum::body::{Body, to_bytes};
 use axum::extract::{FromRequestParts, MatchedPath, Request};
@@ -21,7 +23,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::hosts::Reached;
 use crate::needs::{Needs, ROUTES};
-use crate::notation::{domain_name, public_domains};
+use crate::notation::{domain_name, domain_of, public_domains};
 use crate::shares::Shares;
 use crate::status::leader_of;
 use crate::{Faces, Problem};
@@ -147,8 +149,12 @@ impl Visit {
             gate.count_anonymous_request();
             self.anonymous.get_or_init(|| gate.count_anonymous_connection());
         }
-        if let Needs::Right(right) = needs {
-            require(gate, &caller, right)?;
+        match needs {
+            Needs::Right(right) => require(gate, &caller, right)?,
+            Needs::ForDomain(right) => {
+                caller.check_for_some_domain(right).map_err(|denied| deny(gate, &denied))?
+            }
+            _ => {}
         }
         Ok(Some(caller))
     }
@@ -178,7 +184,19 @@ pub(crate) fn needs(request: &Parts) -> Needs {
 }
 
 pub(crate) fn require(gate: &Gate, caller: &Caller, right: Right) -> Result<(), Problem> {
-    caller.check(right).map_err(|denied| Problem::denied(gate.deny(Port::Http, &denied)))
+    caller.check(right).map_err(|denied| deny(gate, &denied))
+}
+
+/// The domain of this name, if the caller may read it.
+pub(crate) fn readable(faces: &Faces, caller: &Caller, name: &DomainName) -> Result<DomainId, Problem> {
+    let domains = faces.domains();
+    let domain = domain_of(&domains, name)?;
+    caller.check_read(domain, &domains).map_err(|denied| deny(&faces.gate, &denied))?;
+    Ok(domain)
+}
+
+pub(crate) fn deny(gate: &Gate, denied: &Denied) -> Problem {
+    Problem::denied(gate.deny(Port::Http, denied))
 }
 
 /// Notes an operator's order before it is carried out, and how it ended (S24).

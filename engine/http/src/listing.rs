@@ -19,8 +19,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::entities::entity_answer;
-use crate::guard::Acting;
-use crate::notation::{domain_of, entity_name, entity_of};
+use crate::guard::{Acting, readable};
+use crate::notation::{entity_name, entity_of};
 use crate::scan_request::is_by_index;
 use crate::{Cursor, Faces, GatewayError, Problem};
 
@@ -54,13 +54,13 @@ pub(crate) struct ListQuery {
 }
 
 pub(crate) async fn list(
-    Acting(faces, _): Acting,
+    Acting(faces, caller): Acting,
     path: Result<Path<String>, PathRejection>,
     query: Result<Query<ListQuery>, QueryRejection>,
     Query(parameters): Query<Vec<(String, String)>>,
 ) -> Result<Json<EntityPage<EntityAnswer>>, Problem> {
     let Path(domain) = path.map_err(|error| Problem::malformed(error.body_text()))?;
-    let domain = domain_of(&faces.domains(), &DomainName::Name(domain))?;
+    let domain = readable(&faces, &caller, &DomainName::Name(domain))?;
     if is_by_index(&parameters) {
         let page = crate::queries::scan_by(&faces, domain, parameters).await?;
         return Ok(Json(EntityPage { after: page.after, entities: page.entities, next: page.next }));

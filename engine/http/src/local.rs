@@ -9,6 +9,7 @@ use assize_client::{EntityRead, Session, SessionError, SessionEvent};
 use assize_gate::{Gate, Io};
 use assize_wire::event::Event;
 use assize_wire::message::{Consistency, EntityRef, Query};
+use assize_wire::submitters::Submitter;
 use assize_wire::{ClusterId, DomainId, EntityId};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Mutex, Semaphore};
@@ -28,6 +29,7 @@ pub struct LocalReader {
 struct Connection {
     stream: Box<dyn Io>,
     session: Session,
+    by: Submitter,
 }
 
 /// Why nothing was read.
@@ -67,33 +69,48 @@ impl LocalReader {
     /// # Errors
     /// [`LocalError`]
     pub async fn read(&self, domain: DomainId, entity: EntityId) -> Result<EntityRead, LocalError> {
-        self.ask(&|session| session.read(0, Consistency::Local, &[EntityRef::new(domain, entity)])).await
+        let entities = [EntityRef::new(domain, entity)];
+        self.ask(Submitter::default(), &|session| session.read(0, Consistency::Local, &entities)).await
     }
 
-    /// The same for a query, whose answer is the state of the result.
-    pub(crate) async fn query(&self, event: Event<'_>) -> Result<EntityRead, LocalError> {
-        self.ask(&|session| session.query(0, &Query { consistency: Consistency::Local, event })).await
+    /// The same for a query, whose answer is the state of the result. Its rules may ask for the caller (S36).
+    pub(crate) async fn query(&self, by: Submitter, event: Event<'_>) -> Result<EntityRead, LocalError> {
+        self.ask(by, &|session| session.query(0, &Query { consistency: Consistency::Local, event })).await
     }
 
-    async fn ask(&self, wanted: &(dyn Fn(&mut Session) + Sync)) -> Result<EntityRead, LocalError> {
+    async fn ask(
+        &self,
+        by: Submitter,
+        wanted: &(dyn Fn(&mut Session) + Sync),
+    ) -> Result<EntityRead, LocalError> {
         let _turn = self.turns.acquire().await;
-        let kept = self.idle.lock().await.pop();
+        let kept = self.take_idle(by).await;
         let (read, connection) = match kept {
             // It may have been closed meanwhile.
             Some(connection) => match connection.read(wanted).await {
                 Ok(read) => read,
                 Err(LocalError::Session(error)) => return Err(LocalError::Session(error)),
-                Err(LocalError::Io(_)) => self.connect().await?.read(wanted).await?,
+                Err(LocalError::Io(_)) => self.connect(by).await?.read(wanted).await?,
             },
-            None => self.connect().await?.read(wanted).await?,
+            None => self.connect(by).await?.read(wanted).await?,
         };
         self.idle.lock().await.push(connection);
         Ok(read)
     }
 
-    async fn connect(&self) -> Result<Connection, LocalError> {
-        let stream = self.gate.dial_own(self.address).await.map_err(LocalError::Io)?;
-        Ok(Connection { stream, session: Session::new(self.cluster) })
+    /// A connection of this identity. If there is none, the oldest other one may have to make room.
+    async fn take_idle(&self, by: Submitter) -> Option<Connection> {
+        let mut idle = self.idle.lock().await;
+        let found = idle.iter().rposition(|connection| connection.by == by).map(|at| idle.remove(at));
+        if found.is_none() && idle.len() > self.turns.available_permits() {
+            idle.remove(0);
+        }
+        found
+    }
+
+    async fn connect(&self, by: Submitter) -> Result<Connection, LocalError> {
+        let stream = self.gate.dial_own(self.address, by).await.map_err(LocalError::Io)?;
+        Ok(Connection { stream, session: Session::new(self.cluster), by })
     }
 }
 

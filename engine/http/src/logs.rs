@@ -6,10 +6,10 @@ use assize_metrics::{PrintedLine, PrintedPage};
 use assize_wire::EventKey;
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use serde::Deserialize;
 
-use crate::notation::domain_of;
+use crate::guard::{Acting, readable};
 use crate::{Faces, Problem};
 
 #[derive(Deserialize)]
@@ -20,13 +20,13 @@ pub(crate) struct LogsQuery {
 }
 
 pub(crate) async fn logs(
-    State(faces): State<Faces>,
+    Acting(faces, caller): Acting,
     path: Result<Path<String>, PathRejection>,
     query: Result<Query<LogsQuery>, QueryRejection>,
 ) -> Result<Json<LogsAnswer>, Problem> {
     let Path(name) = path.map_err(|error| Problem::malformed(error.body_text()))?;
     let Query(query) = query.map_err(|error| Problem::malformed(error.body_text()))?;
-    let domain = domain_of(&faces.domains(), &DomainName::Name(name))?;
+    let domain = readable(&faces, &caller, &DomainName::Name(name))?;
     let PrintedPage { first, lines } = faces.board.printed.page(domain.0, query.from);
     let shown = |PrintedLine { slot, key, is_fault, text, .. }| LogLine {
         slot,

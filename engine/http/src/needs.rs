@@ -13,6 +13,8 @@ pub enum Needs {
     Identity,
     /// This right.
     Right(Right),
+    /// This right, if only for one domain. The route checks which.
+    ForDomain(Right),
 }
 
 /// Every path that is served, with a method that it takes and what it needs. Each event and each publish needs its
@@ -27,7 +29,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/domains/{domain}", "GET", Needs::Tls),
     ("/v1/domains/{domain}/module", "PUT", Needs::Identity),
     ("/v1/domains/{domain}/back", "POST", Needs::Identity),
-    ("/v1/domains/{domain}/logs", "GET", Needs::Right(Right::Read)),
+    ("/v1/domains/{domain}/logs", "GET", Needs::ForDomain(Right::Read)),
     ("/v1/whoami", "GET", Needs::Identity),
     ("/v1/status", "GET", Needs::Right(Right::Watch)),
     ("/v1/cluster", "GET", Needs::Right(Right::Watch)),
@@ -40,9 +42,9 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/kafka", "POST", Needs::Right(Right::Report)),
     ("/v1/events", "POST", Needs::Identity),
     ("/v1/events/check", "POST", Needs::Identity),
-    ("/v1/entities/{domain}", "GET", Needs::Right(Right::Read)),
-    ("/v1/entities/{domain}/{entity}", "GET", Needs::Right(Right::Read)),
-    ("/v1/entities/{domain}/{entity}", "POST", Needs::Right(Right::Read)),
-    ("/v1/queries", "POST", Needs::Right(Right::Read)),
-    ("/v1/outcomes", "GET", Needs::Right(Right::Follow)),
+    ("/v1/entities/{domain}", "GET", Needs::ForDomain(Right::Read)),
+    ("/v1/entities/{domain}/{entity}", "GET", Needs::ForDomain(Right::Read)),
+    ("/v1/entities/{domain}/{entity}", "POST", Needs::ForDomain(Right::Read)),
+    ("/v1/queries", "POST", Needs::ForDomain(Right::Read)),
+    ("/v1/outcomes", "GET", Needs::ForDomain(Right::Follow)),
 ];

@@ -21,8 +21,8 @@ use tokio::time::{sleep, timeout};
 use crate::entities::entity_answer;
 use crate::events::is_json;
 use crate::gateway::Order;
-use crate::guard::Acting;
-use crate::notation::{domain_name, domain_of, entity_of, event_of, inspected, inspection_of};
+use crate::guard::{Acting, readable};
+use crate::notation::{domain_name, entity_of, event_of, inspected, inspection_of};
 use crate::scan_request::{Origin, ScanRequest, cursor_of};
 use crate::{After, Faces, Problem};
 
@@ -38,7 +38,7 @@ struct QueryBody {
 }
 
 pub(crate) async fn query(
-    Acting(faces, _): Acting,
+    Acting(faces, caller): Acting,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Json<QueryResult>, Problem> {
@@ -49,7 +49,7 @@ pub(crate) async fn query(
         serde_json::from_slice(&body).map_err(|error| Problem::malformed(error.to_string()))?;
     let asker = Asker {
         faces: &faces,
-        domain: domain_of(&faces.domains(), &body.domain)?,
+        domain: readable(&faces, &caller, &body.domain)?,
         consistency: body.consistency,
         is_scan: body.scan.is_some(),
     };
@@ -243,7 +243,12 @@ impl Asker<'_> {
                 )
                 .map_err(|error| Problem::malformed(error.to_string()))?;
                 let (event, _) = Event::parse(&bytes).expect("it was just encoded");
-                faces.local.query(event).await.map(Some).map_err(|error| Problem::no_local_read(&error))
+                faces
+                    .local
+                    .query(faces.gateway.by(), event)
+                    .await
+                    .map(Some)
+                    .map_err(|error| Problem::no_local_read(&error))
             }
         }
     }

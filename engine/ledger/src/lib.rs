@@ -67,6 +67,7 @@ pub enum Ledger {
     Post(Posting),
     Void(Voiding),
     /// The engine sends this when a reservation's time is over.
+    #[internal]
     Expire {
         timeout: Id<Timeout>,
     },

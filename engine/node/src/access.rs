@@ -5,9 +5,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use assize_domain::{DomainRegistry, EntityId};
+use assize_domain::{DomainRegistry, EntityId, TIMER_TAG};
 use assize_wire::DomainId;
 use assize_wire::event::Event;
+use assize_wire::message::Read;
 use assize_wire::source::{SourceId, carried};
 use assize_wire::submitters::Submitter;
 use assize_wire::version::ENGINE;
@@ -39,6 +40,12 @@ pub enum Right {
     Publish(ModuleName),
     /// Publish any module.
     PublishAll,
+    /// Submit one kind of event.
+    SubmitEvent(EventName),
+    /// Read the entities of the domain with this name.
+    ReadOf(ModuleName),
+    /// Follow its outcomes.
+    FollowOf(ModuleName),
 }
 
 /// The name of a domain whose number is not known when the access list is read.
@@ -49,14 +56,67 @@ impl ModuleName {
     /// `None` if no module can have this name.
     #[must_use]
     pub fn of(name: &str) -> Option<ModuleName> {
-        let mut padded = [0; _];
-        padded.get_mut(..name.len())?.copy_from_slice(name.as_bytes());
-        assize_domain::modules::is_name(name).then_some(ModuleName(padded))
+        assize_domain::modules::is_name(name).then_some(ModuleName(padded(name)?))
     }
 
     fn as_str(&self) -> &str {
-        str::from_utf8(&self.0).unwrap_or_default().trim_end_matches('\0')
+        unpadded(&self.0)
     }
+}
+
+/// `DOMAIN.EVENT`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EventName([u8; 64]);
+
+impl EventName {
+    /// `None` if no event can have this name, or it is too long for a right.
+    #[must_use]
+    pub fn of(name: &str) -> Option<EventName> {
+        let (domain, event) = name.split_once('.')?;
+        let is_name =
+            !event.is_empty() && event.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
+        ModuleName::of(domain).filter(|_| is_name).and(padded(name).map(EventName))
+    }
+
+    /// The name of its domain.
+    #[must_use]
+    pub fn domain(&self) -> ModuleName {
+        ModuleName::of(self.parts().0).expect("it was checked")
+    }
+
+    /// Whether its domain is one of these, and has such an event.
+    #[must_use]
+    pub fn is_known(&self, domains: &DomainRegistry) -> bool {
+        let (domain, event) = self.parts();
+        let has = |domain| (0..=u8::MAX).any(|first| kind_of(domains, domain, first) == Some(event));
+        domains.named(domain).is_some_and(has)
+    }
+
+    fn parts(&self) -> (&str, &str) {
+        unpadded(&self.0).split_once('.').expect("it was checked")
+    }
+}
+
+fn padded(name: &str) -> Option<[u8; 64]> {
+    let mut padded = [0; _];
+    padded.get_mut(..name.len())?.copy_from_slice(name.as_bytes());
+    Some(padded)
+}
+
+fn unpadded(name: &[u8]) -> &str {
+    str::from_utf8(name).unwrap_or_default().trim_end_matches('\0')
+}
+
+/// The kind of the events that begin with this byte. The wrapping of a timer is of no kind.
+fn kind_of(domains: &DomainRegistry, domain: DomainId, first: u8) -> Option<&'static str> {
+    let mut notations = domains.notations(domain).rev().filter(|_| first != TIMER_TAG);
+    notations.find_map(|notation| notation.event_kind(first))
+}
+
+/// Whether a right with this name is for the domain. A replica that has not loaded its modules serves none of them,
+/// and names the leader.
+fn is_named(name: &str, domain: DomainId, domains: &DomainRegistry) -> bool {
+    domains.newest_of(domain).map_or(domains.fuel_gauge().is_none(), |known| known.name() == name)
 }
 
 impl Right {
@@ -71,6 +131,20 @@ impl Right {
         Right::Operate,
     ];
 
+    /// Whether all that the other right allows, this one allows, too.
+    #[inline(always)]
+    fn includes(self, other: Right) -> bool {
+        match (self, other) {
+            (Right::SubmitAll, Right::Submit(_) | Right::SubmitTo(_) | Right::SubmitEvent(_))
+            | (Right::Read, Right::ReadOf(_))
+            | (Right::Follow, Right::FollowOf(_))
+            | (Right::PublishAll, Right::Publish(_))
+            | (Right::Operate, Right::Report) => true,
+            (Right::SubmitTo(domain), Right::SubmitEvent(event)) => domain == event.domain(),
+            _ => self == other,
+        }
+    }
+
     /// As the access list spells it.
     #[must_use]
     pub fn name(self, domains: &DomainRegistry) -> String {
@@ -81,6 +155,9 @@ impl Right {
             },
             Right::SubmitAll => "submit *",
             Right::SubmitTo(name) => return format!("submit {}", name.as_str()),
+            Right::SubmitEvent(name) => return format!("submit {}", unpadded(&name.0)),
+            Right::ReadOf(name) => return format!("read {}", name.as_str()),
+            Right::FollowOf(name) => return format!("follow {}", name.as_str()),
             Right::Publish(name) => return format!("publish {}", name.as_str()),
             Right::PublishAll => "publish *",
             Right::Sources => "sources",
@@ -129,41 +206,110 @@ impl Caller {
     /// # Errors
     /// It has not.
     pub fn check(&self, right: Right) -> Result<(), Denied> {
-        if self.has(right) { Ok(()) } else { Err(Denied { by: self.by, from: self.from, lacks: right }) }
+        if self.has(right) { Ok(()) } else { Err(self.lacks(right)) }
+    }
+
+    /// Whether it has a right, if only for one domain.
+    ///
+    /// # Errors
+    /// It has not.
+    pub fn check_for_some_domain(&self, right: Right) -> Result<(), Denied> {
+        if self.may.iter().any(|has| right.includes(*has)) { Ok(()) } else { self.check(right) }
+    }
+
+    fn lacks(&self, lacks: Right) -> Denied {
+        Denied { by: self.by, from: self.from, lacks }
     }
 
     #[inline(always)]
     fn has(&self, right: Right) -> bool {
-        let grants = |has: &Right| {
-            *has == right
-                || matches!(
-                    (has, right),
-                    (Right::SubmitAll, Right::Submit(_) | Right::SubmitTo(_))
-                        | (Right::PublishAll, Right::Publish(_))
-                        | (Right::Operate, Right::Report)
-                )
-        };
-        self.may.iter().any(grants)
+        self.may.iter().any(|has| has.includes(right))
     }
 
-    /// Whether it may submit events of a domain.
+    /// Whether it may read the entities of a domain, and run its queries.
     ///
     /// # Errors
     /// It may not.
-    pub fn check_submit(&self, domain: DomainId, domains: &DomainRegistry) -> Result<(), Denied> {
-        self.check(Right::Submit(domain)).or_else(|denied| {
-            // A replica that has not loaded its modules admits none of their events, and names the leader.
-            let is_named = |name: &ModuleName| {
-                domains
-                    .newest_of(domain)
-                    .map_or(domains.fuel_gauge().is_none(), |known| known.name() == name.as_str())
-            };
-            self.may
-                .iter()
-                .any(|right| matches!(right, Right::SubmitTo(name) if is_named(name)))
-                .then_some(())
-                .ok_or(denied)
+    pub fn check_read(&self, domain: DomainId, domains: &DomainRegistry) -> Result<(), Denied> {
+        let allows = |right: &Right| match right {
+            Right::ReadOf(name) => is_named(name.as_str(), domain, domains),
+            right => *right == Right::Read,
+        };
+        if self.may.iter().any(allows) {
+            return Ok(());
+        }
+        self.check_for_some_domain(Right::Read)?;
+        let name = domains.newest_of(domain).and_then(|known| ModuleName::of(known.name()));
+        Err(self.lacks(name.map_or(Right::Read, Right::ReadOf)))
+    }
+
+    /// The same for all entities of a read.
+    pub(crate) fn check_entities(&self, read: &Read<'_>, domains: &DomainRegistry) -> Result<(), Denied> {
+        self.check_for_some_domain(Right::Read)?;
+        let mut by_domain = read.entities.chunk_by(|one, next| one.domain() == next.domain());
+        by_domain.try_for_each(|entities| self.check_read(entities[0].domain(), domains))
+    }
+
+    /// Whether it may follow the outcomes of a domain.
+    ///
+    /// # Errors
+    /// It may not.
+    pub fn check_follow(&self, domain: DomainId, domains: &DomainRegistry) -> Result<(), Denied> {
+        let name = domains.newest_of(domain).and_then(|known| ModuleName::of(known.name()));
+        self.check(name.map_or(Right::Follow, Right::FollowOf))
+    }
+
+    /// The names of the domains whose outcomes it may follow, unless it may follow all.
+    #[must_use]
+    pub fn followed_domains(&self) -> Option<Vec<String>> {
+        let names = self.may.iter().filter_map(|right| match right {
+            Right::FollowOf(name) => Some(name.as_str().into()),
+            _ => None,
+        });
+        (!self.has(Right::Follow)).then(|| names.collect())
+    }
+
+    /// Whether it may submit an event of this domain and this layout. The right to read allows one that only reads.
+    ///
+    /// # Errors
+    /// It may not.
+    pub fn check_event(
+        &self,
+        domain: DomainId,
+        version: u16,
+        payload: &[u8],
+        domains: &DomainRegistry,
+    ) -> Result<(), Denied> {
+        self.check_submit(domain, payload, domains).or_else(|denied| {
+            let reads =
+                self.check_read(domain, domains).is_ok() && is_inspection(domains, domain, version, payload);
+            reads.then_some(()).ok_or(denied)
         })
+    }
+
+    fn check_submit(&self, domain: DomainId, payload: &[u8], domains: &DomainRegistry) -> Result<(), Denied> {
+        let of_domain = |right: &Right| match right {
+            Right::SubmitTo(name) => is_named(name.as_str(), domain, domains),
+            right => right.includes(Right::Submit(domain)),
+        };
+        if self.may.iter().any(of_domain) {
+            return Ok(());
+        }
+        let kind = payload.first().and_then(|first| kind_of(domains, domain, *first));
+        let mut lacked = None;
+        for right in &self.may {
+            let Right::SubmitEvent(name) = right else { continue };
+            let (of, event) = name.parts();
+            if is_named(of, domain, domains) {
+                if kind == Some(event) || domains.newest_of(domain).is_none() {
+                    return Ok(());
+                }
+                lacked = kind.map(|kind| (of, kind));
+            }
+        }
+        // Whoever has rights for single events of the domain hears of the narrowest one that would do.
+        let event = lacked.and_then(|(of, kind)| EventName::of(&format!("{of}.{kind}")));
+        Err(self.lacks(event.map_or(Right::Submit(domain), Right::SubmitEvent)))
     }
 
     /// Whether it may submit all of these events. Admission refuses a request with bytes that are no event.
@@ -172,31 +318,29 @@ impl Caller {
             return Ok(());
         }
         while let Ok((event, rest)) = Event::parse(events) {
-            let domain: DomainId = carried(&event).unwrap_or(event).domain();
-            let submits = self.check_submit(domain, domains);
             if event.number().is_some() {
-                self.check(Right::Sources)?;
-                // Whoever moves a sweep's source to its end leaves an index half filled (A24).
-                if SourceId::in_key(event.key()).0.is_of_sweep() {
-                    self.check(Right::Operate)?;
-                }
-                // Opening or moving a source belongs to no domain.
-                if domain != ENGINE
-                    || !self.may.iter().any(|right| matches!(right, Right::Submit(_) | Right::SubmitTo(_)))
-                {
-                    submits?;
-                }
-            } else if submits.is_err()
-                // Each of its members is looked at by itself.
-                && !event.is_head()
-                && !(self.check(Right::Read).is_ok()
-                    && is_inspection(domains, event.domain(), event.version(), event.payload()))
-            {
-                return submits;
+                self.check_numbered(&event, domains)?;
+            } else if !event.is_head() {
+                // Each member of a transaction is looked at by itself.
+                self.check_event(event.domain(), event.version(), event.payload(), domains)?;
             }
             events = rest;
         }
         Ok(())
+    }
+
+    fn check_numbered(&self, event: &Event<'_>, domains: &DomainRegistry) -> Result<(), Denied> {
+        self.check(Right::Sources)?;
+        // Whoever moves a sweep's source to its end leaves an index half filled (A24).
+        if SourceId::in_key(event.key()).0.is_of_sweep() {
+            self.check(Right::Operate)?;
+        }
+        let event = carried(event).unwrap_or(*event);
+        // Opening or moving a source belongs to no domain.
+        if event.domain() == ENGINE && self.check_for_some_domain(Right::SubmitAll).is_ok() {
+            return Ok(());
+        }
+        self.check_submit(event.domain(), event.payload(), domains)
     }
 }
 

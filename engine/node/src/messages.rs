@@ -46,8 +46,8 @@ pub struct ReadPart {
     pub(crate) asker: Asker,
     pub(crate) consistency: Consistency,
     pub(crate) entities: Vec<ReadEntity>,
-    /// The event of a query, which names those entities.
-    pub(crate) query: Option<Vec<u8>>,
+    /// A query, which names those entities.
+    pub(crate) query: Option<Box<assize_shards::AskedQuery>>,
 }
 
 /// Who waits for a part of a read.

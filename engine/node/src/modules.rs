@@ -128,9 +128,7 @@ impl Modules {
                     payload: Payload { version: CATALOG.version, bytes },
                 };
                 let events: Vec<DueEvent> = events.into_iter().map(event).collect();
-                admission.takes_catalog = true;
                 firing.submit(PUBLISHER, ShardId(0), &events, (admission, clients, &mut storage.room), at);
-                admission.takes_catalog = false;
                 self.storing = Some(ask);
                 self.has_stored = false;
             }

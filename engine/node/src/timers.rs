@@ -90,6 +90,7 @@ impl Firing {
                 events: &events,
                 of: count,
                 by: Submitter::default(),
+                is_own: true,
                 order: Order::Any,
                 shard: None,
             };

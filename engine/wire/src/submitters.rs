@@ -13,8 +13,14 @@ use crate::limits::{STRIPE_EVENTS_MAX, padded};
 /// The longest name of an identity.
 pub const NAME_BYTES_MAX: usize = 32;
 
+/// The name under which a replica with TLS submits events of its own.
+pub const ENGINE_NAME: &str = "assize";
+
+/// What stands before the name in a run.
+pub const RUN_HEAD_BYTES: usize = 3;
+
 /// The most that one more run adds to a list, with a run of nobody before it and padding behind it.
-pub const RUN_BYTES_MAX: usize = padded(3 + 3 + NAME_BYTES_MAX);
+pub const RUN_BYTES_MAX: usize = padded(2 * RUN_HEAD_BYTES + NAME_BYTES_MAX);
 
 /// An identity as the log knows it. The default is nobody: whoever connects without proof.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -54,6 +60,12 @@ impl Submitter {
         str::from_utf8(name).ok()
     }
 
+    /// What the rules see of it.
+    #[must_use]
+    pub fn as_caller(&self) -> CallerName<'_> {
+        CallerName(self.name().unwrap_or_default().as_bytes())
+    }
+
     /// The seed under which the bodies of its private keys are hashed (S8).
     #[must_use]
     pub fn body_seed(&self, agreed: u64) -> u64 {
@@ -73,10 +85,22 @@ impl fmt::Debug for Submitter {
     }
 }
 
+/// The name of an event's submitter, where it lies. Most rules never ask for it, so it is not read before (S36).
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CallerName<'a>(pub &'a [u8]);
+
+impl<'a> CallerName<'a> {
+    /// None for nobody, and for the engine: that has a name only where it needs one to get in.
+    #[must_use]
+    pub fn get(self) -> Option<&'a str> {
+        str::from_utf8(self.0).ok().filter(|name| !["", ENGINE_NAME].contains(name))
+    }
+}
+
 /// The runs of a list, and then nobody's for ever. A run that cannot be read ends the list, on every replica alike.
 pub fn runs(mut list: &[u8]) -> impl Iterator<Item = (Submitter, usize)> {
     let listed = iter::from_fn(move || {
-        let [low, high, length] = *list.split_off(..3)? else { return None };
+        let [low, high, length] = *list.split_off(..RUN_HEAD_BYTES)? else { return None };
         let name = str::from_utf8(list.split_off(..usize::from(length & !PRIVATE))?).ok()?;
         let events = usize::from(u16::from_le_bytes([low, high]));
         (events > 0).then_some((Submitter::named(name)?.with_private_keys(length >= PRIVATE), events))

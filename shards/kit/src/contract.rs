@@ -155,7 +155,13 @@ impl Checked<'_> {
                 Draft { domain: entry.draft.domain, version: payload.version, payload: payload.bytes };
             // Under a key of its own: nothing may depend on it.
             let bytes = encoded(&draft, EventKey(!entry.key.0), StreamTime(u64::MAX));
-            let asked = Asked { misses: false, bytes: &bytes, logic: &entry.logic, now: entry.time };
+            let asked = Asked {
+                misses: false,
+                bytes: &bytes,
+                logic: &entry.logic,
+                now: entry.time,
+                by: Default::default(),
+            };
             let found = evaluate(self.domains, &self.run.guard, asked, |name| self.states.get(name));
             self.is_inspection(notation, *entity, &found)?;
         }

@@ -173,7 +173,13 @@ impl Run {
     pub(crate) fn asked(&self, at: usize) -> books::Asked<'_> {
         self.at.store(at, Ordering::Relaxed);
         let entry = &self.sequence.entries[at];
-        books::Asked { misses: false, bytes: &entry.bytes, logic: &entry.logic, now: entry.time }
+        books::Asked {
+            misses: false,
+            bytes: &entry.bytes,
+            logic: &entry.logic,
+            now: entry.time,
+            by: Default::default(),
+        }
     }
 
     /// A failure that an event shows.

@@ -8,15 +8,17 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 use assize_domain::notation::Schema;
+use assize_domain::notation::schema::INTERNAL;
 use assize_domain::reach::Excess;
 use assize_domain::{DomainId, Payload, Placement, StreamTime};
 use assize_typed::Logic;
 use assize_wire::Hash;
+use assize_wire::submitters::Submitter;
 use serde_json::{Value, json};
 
 use crate::books::Evaluated;
 use crate::drawn::{EVENTS, draw, json_of, play, schema_of};
-use crate::sandbox::{BEGIN_NS, SECOND_NS};
+use crate::sandbox::{BEGIN_NS, SECOND_NS, Sent};
 use crate::versions::domains;
 use crate::{Draft, Kit, Sandbox, Scenario, Status};
 
@@ -49,7 +51,7 @@ pub fn check_with<L: Logic>(scenarios: &[Scenario<L>]) {
         Draft { domain: DomainId(L::ID), version, payload: bytes }
     });
     let checked = scenarios.iter().fold(checked, |checked, scenario| {
-        let draft = |(_, event): (StreamTime, Payload)| Draft {
+        let draft = |Sent { payload: event, .. }| Draft {
             domain: DomainId(L::ID),
             version: event.version,
             payload: event.bytes,
@@ -156,7 +158,11 @@ fn sections(text: &str) -> Option<BTreeMap<u16, String>> {
 
 /// What clients rely on, one line each. The reasons come last, because a later version may append some.
 fn interface<L: Logic>(sandbox: &Sandbox<L>) -> Vec<String> {
-    let Schema { events, states, response } = schema_of(sandbox);
+    let Schema { mut events, states, response } = schema_of(sandbox);
+    // Who may send an event changes no outcome.
+    for event in events.iter_mut().filter_map(|(_, event)| event.as_object_mut()) {
+        event.remove(INTERNAL);
+    }
     let reasons: String =
         (1..=u8::MAX).map_while(|it| sandbox.domain().reason(it.into())).flat_map(|it| [it, ","]).collect();
     let mut lines: Vec<String> = vec![format!("number {}", L::ID)];
@@ -203,22 +209,30 @@ fn sandbox_of<L: Logic>(version: u16) -> Sandbox<L> {
 }
 
 /// The events of a scenario that have JSON.
-fn history<L: Logic>(scenario: Scenario<L>) -> impl Iterator<Item = (StreamTime, Payload)> {
+fn history<L: Logic>(scenario: Scenario<L>) -> impl Iterator<Item = Sent> {
     let mut sandbox: Sandbox<L> = Sandbox::new();
     sandbox.history = Some(Vec::new());
     scenario(&mut sandbox);
     let events = sandbox.history.take().into_iter().flatten();
-    events.filter(move |(_, event)| sandbox.notation().event_to_json(event.version, &event.bytes).is_some())
+    events.filter(move |Sent { payload: event, .. }| {
+        sandbox.notation().event_to_json(event.version, &event.bytes).is_some()
+    })
 }
 
 /// What a version makes of those events.
 fn record_scenario<L: Logic>(version: u16, scenario: Scenario<L>) -> Result<String, String> {
     let (mut sandbox, mut lines) = (sandbox_of::<L>(version), format!("{SCENARIO}\n"));
-    for (now, payload) in history(scenario) {
+    let mut caller = Submitter::default();
+    for Sent { time: now, by, payload } in history(scenario) {
+        if std::mem::replace(&mut caller, by) != by {
+            lines += &format!("{CALLER}{}\n", by.name().unwrap_or_default());
+        }
         let second: u64 = (now.0 - BEGIN_NS).div_ceil(SECOND_NS);
         sandbox.now = StreamTime(BEGIN_NS + second * SECOND_NS);
-        let (evaluated, event) =
-            (sandbox.evaluate(&payload), sandbox.notation().event_to_json(payload.version, &payload.bytes));
+        let (evaluated, event) = (
+            sandbox.evaluate_as(by, &payload),
+            sandbox.notation().event_to_json(payload.version, &payload.bytes),
+        );
         // The events of a later version may still change.
         if evaluated.ending.status != Status::Invalid {
             lines += &format!(
@@ -301,9 +315,15 @@ fn compare<L: Logic>(version: u16, section: &str) -> Result<(), String> {
     if lines.clone().take_while(|line| *line != SCENARIO).count() != EVENTS {
         return Err(DAMAGED.into());
     }
+    let mut by = Submitter::default();
     for (at, line) in lines.enumerate() {
         if line == SCENARIO {
             sandbox = sandbox_of(version);
+            by = Submitter::default();
+            continue;
+        }
+        if let Some(name) = line.strip_prefix(CALLER) {
+            by = Submitter::named(name).ok_or(DAMAGED)?;
             continue;
         }
         let [second, was, event] = line.splitn(3, ' ').collect::<Vec<&str>>()[..] else {
@@ -313,7 +333,7 @@ fn compare<L: Logic>(version: u16, section: &str) -> Result<(), String> {
             StreamTime(BEGIN_NS + u64::from(second.parse::<u32>().map_err(|_| DAMAGED)?) * SECOND_NS);
         let payload: Payload =
             sandbox.encode(event).map_err(|error| format!("{event} is no event now: {error}"))?;
-        let evaluated: Evaluated = sandbox.evaluate(&payload);
+        let evaluated: Evaluated = sandbox.evaluate_as(by, &payload);
         let now: String = outcome(&sandbox, &payload, &evaluated);
         if now != was {
             let [was, now] = [was, &now].map(|outcome| outcome.split('/').next().unwrap_or_default());
@@ -359,5 +379,7 @@ fn outcome<L: Logic>(
 }
 
 const SCENARIO: &str = "scenario";
+/// The later events of a scenario are those of the identity behind this.
+const CALLER: &str = "by:";
 const HEAD: &str = "# Written by assize_kit::check. Commit it, and do not edit it.\n";
 const DAMAGED: &str = "is damaged: restore the lock file from version control";

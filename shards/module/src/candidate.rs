@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use assize_domain::Domain;
 use assize_domain::modules::FUEL_MAX;
-use assize_typed::modules::{Code, DESCRIPTION_BYTES_MAX, Description, Export, Invocation, Types};
+use assize_typed::modules::{Code, DESCRIPTION_BYTES_MAX, Description, Export, Import, Invocation, Types};
 use assize_wire::Hash;
 
 use crate::changes;
@@ -49,6 +49,11 @@ impl Candidate {
         let description = at_rest(Description::from_json(&json)?);
         types_of(&description)?;
         Ok(Candidate { code, description })
+    }
+
+    /// Whether it has internal events, or can ask for its caller.
+    pub(crate) fn knows_callers(&self) -> bool {
+        self.description.events.iter().any(|event| event.internal) || self.code.imports(Import::Caller)
     }
 
     /// The name of its domain.

@@ -275,10 +275,14 @@ pub(crate) fn abandons_sweep(stuck: &Description, next: &Description) -> Option<
     })
 }
 
-/// What earlier code runs under when it comes back: today's description, with its own timers and fuel (Z12).
+/// What earlier code runs under when it comes back: today's description, with its own timers, fuel and
+/// internal events (Z12).
 /// It goes on with an unfinished sweep that it has, too.
 pub(crate) fn going_back(mut today: Description, earlier: &Description) -> Result<Description, String> {
     today.fuel = earlier.fuel;
+    for (event, known) in today.events.iter_mut().zip(&earlier.events) {
+        event.internal = known.internal;
+    }
     for kind in &mut today.kinds {
         let known = earlier.kind(kind.number);
         if known.is_some_and(|known| known.fields != kind.fields) {
@@ -400,6 +404,7 @@ mod tests {
         let earlier = tally(|_| {});
         let today = tally(|it| it.reasons.push("more".into()));
         assert_eq!(going_back(today.clone(), &earlier), Ok(today));
+        assert_eq!(going_back(tally(|it| it.events[1].internal = true), &earlier).as_ref(), Ok(&earlier));
         assert!(
             going_back(tally(|it| it.kinds[0].fields.push(note(true))), &earlier)
                 .unwrap_err()

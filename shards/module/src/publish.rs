@@ -195,6 +195,9 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
     if !in_force.engine().has_verbatim() && next.description.to_json().contains("\"verbatim\":") {
         return Err(Refusal::Impossible(VERBATIM_NEEDS_UPGRADE.into()));
     }
+    if !in_force.engine().tells_callers() && matches!(wish, Wish::Module(new) if new.knows_callers()) {
+        return Err(Refusal::Impossible(CALLERS_NEED_UPGRADE.into()));
+    }
     let types = types_of(&next.description).map_err(Refusal::Impossible)?.domain(u16::MAX, None);
     if let Some((current, reach)) =
         current.as_ref().zip(types.reach()).filter(|_| matches!(wish, Wish::Module(_)))
@@ -582,6 +585,8 @@ impl<L: Leader> Writer<'_, L> {
 
 const VERBATIM_NEEDS_UPGRADE: &str =
     "the type `Verbatim` needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
+const CALLERS_NEED_UPGRADE: &str = "a module that has internal events, or can ask for its caller, needs engine version 10: \
+    finish the cluster's upgrade with `assizectl upgrade`";
 const SWEEP_NEEDS_UPGRADE: &str =
     "a sweep needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
 

@@ -138,7 +138,7 @@ impl<'a> Evaluator<'a> {
             self.rules.guard.begin_module_run();
         }
         // The closure would copy the slice in one load, which waits until all earlier stores have reached the cache.
-        let mut states = States::within(cells, state_bytes_max);
+        let mut states = States::within(cells, state_bytes_max).of_caller(task.caller);
         let has_returned = self
             .rules
             .guard

@@ -11,7 +11,7 @@ use core::ops::Range;
 use assize_domain::{EngineReason, Entities as EntityList, Event};
 use assize_wire::source::carried;
 use assize_wire::stripe::STRIPE_HEADER_BYTES;
-use assize_wire::submitters;
+use assize_wire::submitters::{self, RUN_HEAD_BYTES};
 use assize_wire::transaction::Transaction;
 use assize_wire::{LogicVersion, LogicVersions, ShardId};
 
@@ -20,7 +20,7 @@ use super::long_keys::LongKeys;
 use super::plan::Plan;
 use super::rules::{DomainCall, Purpose, Rules};
 use super::sheet::{Decision, Step, Unrun};
-use super::stripe::ChosenStripe;
+use super::stripe::{CallerAt, ChosenStripe};
 use crate::Name;
 use crate::prefetch::{AHEAD, BURST, prefetch_stream};
 use crate::warden::Warden;
@@ -48,6 +48,7 @@ struct Submitted {
     /// The index behind the last.
     until: u32,
     seeds: Seeds,
+    caller: CallerAt,
 }
 
 /// The two places in a stripe at which one call of [`Examiner::examine`] reads.
@@ -72,9 +73,13 @@ impl Examiner {
         self.unannounced = if plan.asks.is_some() { self.unexamined.end } else { self.unexamined.start };
         self.submitters.clear();
         let mut until = 0_u32;
+        let mut run_at = self.unexamined.end;
         for (submitter, events) in submitters::runs(contents.submitters) {
             until = until.saturating_add(u32::try_from(events).unwrap_or(u32::MAX));
-            self.submitters.push(Submitted { until, seeds: Seeds::of(submitter, rules.body_seed) });
+            let length = submitter.as_caller().0.len();
+            let caller = CallerAt::new(run_at + RUN_HEAD_BYTES, length);
+            self.submitters.push(Submitted { until, seeds: Seeds::of(submitter, rules.body_seed), caller });
+            run_at += RUN_HEAD_BYTES + length;
         }
         self.submitters.reverse();
     }
@@ -114,7 +119,7 @@ impl Examiner {
             while self.submitters.pop_if(|submitted| submitted.until <= reader.index).is_some() {}
             let submitted = *self.submitters.last().expect("the last submitter has no end");
             while reader.index < through.min(submitted.until) {
-                reader.examine_next(submitted.seeds, &mut decider);
+                reader.examine_next(submitted, &mut decider);
             }
         }
         self.long_keys.replace_stand_ins(&mut plan.sheet.names);
@@ -170,7 +175,7 @@ impl Examiner {
 impl<'a> Reader<'a> {
     /// Writes the step of the next event, or those of the next transaction.
     #[inline(always)]
-    fn examine_next(&mut self, seeds: Seeds, decider: &mut Decider<'_>) {
+    fn examine_next(&mut self, Submitted { seeds, caller, .. }: Submitted, decider: &mut Decider<'_>) {
         let index = self.index;
         let from_event = self.unexamined;
         self.index += 1;
@@ -183,7 +188,7 @@ impl<'a> Reader<'a> {
         self.announce(index, decider.warden);
         let keyed = Keyed { event, index, hash, seeds };
         let offset = (self.end - from_event.len()) as u32;
-        let step = Step::undecided(index, offset, event.domain(), decider.sheet.names.len() as u32);
+        let step = Step::undecided(index, offset, event.domain(), decider.sheet.names.len() as u32, caller);
         let decided = if event.is_plain() {
             decider.decide_keyed(&keyed)
         } else if let Some(number) = event.number() {

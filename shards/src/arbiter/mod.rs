@@ -85,6 +85,7 @@ pub(crate) use held::{HeldTurn, Hosting};
 pub(crate) use parcel::Needs;
 pub use parcel::Parcel;
 pub(crate) use plan::{Dispatch, Plan, Spares};
+pub use query::AskedQuery;
 pub(crate) use query::{BetweenSlots, Queries};
 pub(crate) use rules::Rules;
 pub use rules::{DomainCall, PanicGuard, Purpose, Witness};

@@ -11,6 +11,7 @@ use assize_domain::reach::{Call, Draft, QUERY_RESPONSE_BYTES_MAX, ReachReason};
 use assize_wire::event::Event;
 use assize_wire::message::QueryAnswer;
 use assize_wire::outcome::Status;
+use assize_wire::submitters::Submitter;
 use assize_wire::{EntityId, LogicVersions, Slot, StreamTime};
 
 use super::ground::{Ground, Known};
@@ -35,9 +36,18 @@ pub(crate) struct Queries {
 struct Query {
     token: u64,
     named: Vec<EntityId>,
-    event: Vec<u8>,
+    asked: AskedQuery,
     now: StreamTime,
     known: Known,
+}
+
+/// A query as it has come in.
+#[derive(Clone, Debug)]
+pub struct AskedQuery {
+    /// The bytes of its event.
+    pub event: Vec<u8>,
+    /// Who asks. The rules see the same caller as if it went through the log (S36).
+    pub by: Submitter,
 }
 
 /// The moment between two slots at which a query runs.
@@ -51,9 +61,9 @@ pub(crate) struct BetweenSlots<'a> {
 }
 
 impl Queries {
-    pub(crate) fn push(&mut self, read: &ReadRequest, event: Vec<u8>, now: StreamTime) {
+    pub(crate) fn push(&mut self, read: &ReadRequest, asked: AskedQuery, now: StreamTime) {
         let named = read.entities.iter().map(|named| named.entity).collect();
-        self.new.push_back(Query { token: read.token, named, event, now, known: Known::default() });
+        self.new.push_back(Query { token: read.token, named, asked, now, known: Known::default() });
     }
 
     /// Drops those whose token is named, and returns their tokens.
@@ -137,7 +147,7 @@ impl Query {
         entities: &mut Entities,
     ) -> Option<Vec<u8>> {
         let BetweenSlots { rules, versions, slot } = moment;
-        let (event, _) = Event::parse(&self.event).expect("admission has read it");
+        let (event, _) = Event::parse(&self.asked.event).expect("admission has read it");
         // A shard that waits for its disk may stand two publishes back, and the registry keeps only one.
         let is_known = versions.iter().all(|logic| rules.domains.get(logic).is_some());
         let logic =
@@ -154,6 +164,7 @@ impl Query {
             event,
             named: &self.named,
             now: self.now,
+            caller: self.asked.by.as_caller(),
             engine: versions.engine(),
             source: &ground,
             response_bytes_max: QUERY_RESPONSE_BYTES_MAX,

@@ -104,6 +104,7 @@ impl Reacher {
             event: *task.event,
             named: &self.named,
             now: task.time,
+            caller: task.caller,
             engine: *engine,
             source: ground,
             response_bytes_max: reach.response_room(task.event.payload(), *engine),

@@ -16,6 +16,7 @@ use assize_wire::DomainId;
 use assize_wire::limits::STRIPE_EVENTS_MAX;
 use assize_wire::outcome::Status;
 
+use super::stripe::CallerAt;
 use crate::Name;
 use crate::warden::Seen;
 
@@ -52,6 +53,7 @@ pub(super) struct Step {
     pub(super) claimed_uses: u16,
     pub(super) domain: DomainId,
     pub(super) decision: Decision,
+    pub(super) caller: CallerAt,
 }
 
 /// What the event's bytes, the manifest and the Warden say, before any evaluation (W3).
@@ -191,8 +193,14 @@ impl Sheet {
 impl Step {
     /// The step of an event whose uses would begin at `first_use`. It counts as unreadable until it is decided.
     #[inline(always)]
-    pub(super) fn undecided(index: u32, offset: u32, domain: DomainId, first_use: u32) -> Step {
-        Step { offset, domain, first_use, ..Step::unreadable(index) }
+    pub(super) fn undecided(
+        index: u32,
+        offset: u32,
+        domain: DomainId,
+        first_use: u32,
+        caller: CallerAt,
+    ) -> Step {
+        Step { offset, domain, first_use, caller, ..Step::unreadable(index) }
     }
 
     /// The step of an event that cannot be read.
@@ -205,6 +213,7 @@ impl Step {
             claimed_uses: 0,
             domain: DomainId(0),
             decision: Decision::Unreadable,
+            caller: CallerAt::default(),
         }
     }
 

@@ -5,8 +5,10 @@
 use alloc::sync::Arc;
 
 use assize_wire::event::Event;
+use assize_wire::limits::STRIPE_BYTES_MAX;
 use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
+use assize_wire::submitters::CallerName;
 use assize_wire::{EventKey, LogicVersions, Slot, StreamTime};
 
 use super::sheet::Step;
@@ -93,8 +95,36 @@ impl<'a> Script<'a> {
 
     /// The task of running that event under a key.
     #[inline(always)]
-    pub(super) fn task<'e>(&self, step: &Step, event: &'e Event<'e>, key: EventKey) -> Task<'e> {
-        Task { event, key, slot: self.slot, time: self.time, index: step.index.into() }
+    pub(super) fn task<'e>(&self, step: &Step, event: &'e Event<'e>, key: EventKey) -> Task<'e>
+    where
+        'a: 'e,
+    {
+        Task {
+            event,
+            key,
+            caller: step.caller.name_in(self.bytes),
+            slot: self.slot,
+            time: self.time,
+            index: step.index.into(),
+        }
+    }
+}
+
+/// Where the name of an event's submitter lies in its stripe: its offset, above a byte for its length.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct CallerAt(u32);
+
+const _: () = assert!(STRIPE_BYTES_MAX <= 1 << 24, "an offset leaves a byte free");
+
+impl CallerAt {
+    pub(super) fn new(offset: usize, length: usize) -> CallerAt {
+        CallerAt(if length == 0 { 0 } else { (offset << 8 | length) as u32 })
+    }
+
+    #[inline(always)]
+    fn name_in(self, stripe: &[u8]) -> CallerName<'_> {
+        let offset = (self.0 >> 8) as usize;
+        CallerName(&stripe[offset..offset + usize::from(self.0 as u8)])
     }
 }
 
@@ -104,6 +134,7 @@ pub(super) struct Task<'a> {
     pub(super) event: &'a Event<'a>,
     /// The event's own key, or that of its transaction.
     pub(super) key: EventKey,
+    pub(super) caller: CallerName<'a>,
     pub(super) slot: Slot,
     pub(super) time: StreamTime,
     pub(super) index: u32,

@@ -27,7 +27,8 @@ use super::reads::Reads;
 use super::window::Window;
 use crate::Name;
 use crate::arbiter::{
-    BetweenSlots, HeldTurn, Hosting, Needs, Parcel, Queries, Records, Rules, Scratch, Share, Visit, WaitsFor,
+    AskedQuery, BetweenSlots, HeldTurn, Hosting, Needs, Parcel, Queries, Records, Rules, Scratch, Share,
+    Visit, WaitsFor,
 };
 use crate::counters::Counters;
 use crate::exchange::{Claim, Columns, Exchange, Outbox, Rows};
@@ -407,8 +408,8 @@ impl Home {
         self.reads.serve(last_turn, &mut self.turns, entities);
     }
 
-    pub(super) fn push_query(&mut self, read: &ReadRequest, event: Vec<u8>, now: StreamTime) {
-        self.queries.push(read, event, now);
+    pub(super) fn push_query(&mut self, read: &ReadRequest, query: AskedQuery, now: StreamTime) {
+        self.queries.push(read, query, now);
     }
 
     pub(super) fn drop_queries(

@@ -63,6 +63,17 @@ impl Tally {
         self
     }
 
+    /// The same, in which `drop` is internal, and `custom` returns the first 8 bytes of its caller's name.
+    #[must_use]
+    pub fn with_callers(mut self) -> Tally {
+        self.description["events"][1]["internal"] = true.into();
+        self.items = r#"(import "assize" "caller" (func $caller (type $import)))"#.into();
+        self.custom = "(drop (call $caller (i32.const 128) (i32.const 0) (i32.const 0) (i32.const 0))) \
+                       (i64.load (i32.const 128))"
+            .into();
+        self
+    }
+
     /// Its `.wasm` file.
     #[must_use]
     pub fn file(&self) -> Vec<u8> {

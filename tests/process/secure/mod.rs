@@ -3,6 +3,7 @@
 //! | file | asks |
 //! |---|---|
 //! | `rights.rs` | may each identity do what the list says and no more, at every door; whose are its events and keys |
+//! | `callers.rs` | do rights for one event or one domain hold on each way in; whom do the rules see |
 //! | `rotation.rs` | does a cluster under load survive that TLS is switched on, and that all its secrets are replaced |
 //! | `doors.rs` | do valid callers get in, many at once and late; does a leader that nobody accepts give way |
 //! | `failover.rs` | what does a new leader cost many clients |
@@ -11,6 +12,7 @@
 //! | `users.rs` | which users of the host get in without TLS |
 //! | `requests.rs` | what can a web page do; does any body end a replica |
 
+mod callers;
 mod doors;
 mod failover;
 #[cfg(feature = "long")]
@@ -87,7 +89,8 @@ impl Authority {
     }
 
     /// Sends an HTTP request as the identity of this name, or with this token.
-    fn send(&self, engine: &Engine, who: &str, request: &str, body: &str) -> Stream<TcpStream> {
+    fn send(&self, engine: &Engine, who: &str, request: &str, body: impl AsRef<[u8]>) -> Stream<TcpStream> {
+        let body = body.as_ref();
         let (name, token) = if who.starts_with("assize_") {
             ("authority", format!("authorization: Bearer {who}\r\n"))
         } else {
@@ -97,8 +100,8 @@ impl Authority {
             Stream::tls(socket(&engine.http()), &self.identity(name), (0, LOOPBACK), Protocol::Http).unwrap();
         let head = "host: assize\r\nconnection: close\r\ncontent-type: application/json";
         let request =
-            format!("{request} HTTP/1.1\r\n{token}{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-        stream.write_all(request.as_bytes()).unwrap();
+            format!("{request} HTTP/1.1\r\n{token}{head}\r\ncontent-length: {}\r\n\r\n", body.len());
+        stream.write_all(&[request.as_bytes(), body].concat()).unwrap();
         stream
     }
 

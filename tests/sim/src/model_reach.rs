@@ -64,6 +64,7 @@ impl Model {
             event,
             named,
             now: StreamTime(0),
+            caller: Default::default(),
             engine: EngineVersion(self.engine),
             source: self,
             response_bytes_max: RESPONSE_BYTES_MAX,

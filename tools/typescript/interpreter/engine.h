@@ -19,3 +19,4 @@ IMPORT(mark);
 IMPORT(undo);
 IMPORT(fail);
 IMPORT(log);
+IMPORT(caller);

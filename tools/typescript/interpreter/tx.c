@@ -152,6 +152,14 @@ NATIVE(expect) {
     return JS_UNDEFINED;
 }
 
+enum { CALLER_BYTES = 32 };
+
+NATIVE(caller) {
+    char name[CALLER_BYTES];
+    int length = engine_caller((size_t)name, 0, 0, 0);
+    return length < 0 ? JS_NULL : JS_NewStringLen(context, name, length);
+}
+
 NATIVE(fits) {
     return JS_NewBool(context, engine_fits(number_in(arguments[0]), number_in(arguments[1]), 0, 0));
 }
@@ -176,6 +184,7 @@ void add_tx_functions(JSContext *context, JSValueConst native) {
     LISTED(require, 2);
     LISTED(existed, 1);
     LISTED(expect, 1);
+    LISTED(caller, 0);
     LISTED(fits, 2);
     LISTED(mark, 0);
     LISTED(undo, 1);

@@ -31,7 +31,8 @@ use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::routing::Routing;
 use assize_wire::{DomainId, EntityId, Incarnation, LogId, ShardId, Slot, StreamTime};
 
-use super::merge::{Merge, Step};
+use super::filter::{Filter, Shown};
+use super::merge::{Merge, Merged, Step};
 use super::outcome_line::{Form, line_of};
 use super::recent::Recent;
 use super::{After, BATCH_BYTES, CHUNKS_CACHED_BYTES, Ended, RECENT_BYTES};
@@ -206,7 +207,7 @@ impl Archive {
         through: Slot,
         limit: u64,
         form: Form,
-        entity: Option<(DomainId, EntityId)>,
+        filter: &Filter,
     ) -> Result<Batch, Ended> {
         self.check_kept(after)?;
         let through = through.min(self.complete());
@@ -237,24 +238,24 @@ impl Archive {
                 Step::Stripe(found) => {
                     let mut time = None;
                     let domains = self.domains.get();
-                    let given = found.outcomes(after, |stripe, position, outcome, (touched, tag), by| {
+                    let given = found.outcomes(after, filter.begin_stripe(&domains), |merged| {
+                        let Merged { position, outcome, part, touched, tag, by, shown, .. } = merged;
                         batch.after = After::Outcome(position);
-                        let is_touched = |id| {
-                            touched.first == Some(id)
-                                || touched.changes.iter().flatten().any(|change| change.0 == id)
-                        };
-                        if entity.is_some_and(|(domain, id)| outcome.0.domain != domain || !is_touched(id)) {
+                        if shown == Shown::Nothing {
                             passed += 1;
                             return true;
                         }
-                        let time = time.get_or_insert_with(|| moment::to_text(stripe.time.0));
+                        let time = time.get_or_insert_with(|| moment::to_text(merged.time.0));
                         let mut line =
-                            line_of(&domains, (stripe.time, time), position, outcome, touched, &by);
-                        line.kind = domains.event_kind(outcome.0, tag).map(Into::into);
+                            line_of(&domains, (merged.time, time), position, (&outcome, part), touched, &by);
+                        line.kind = domains.event_kind(&outcome, tag).map(Into::into);
                         line.timer =
-                            (by.is_nobody() && self.routing.is_timer_key(outcome.0.key)).then_some(true);
-                        if domains.fuel_gauge().is_some() && domains.is_catalog(outcome.0.domain) {
+                            (by.is_nobody() && self.routing.is_timer_key(outcome.key)).then_some(true);
+                        if domains.fuel_gauge().is_some() && domains.is_catalog(outcome.domain) {
                             super::outcome_line::hide_catalog(&mut line);
+                        }
+                        if shown != Shown::Whole {
+                            line = super::outcome_line::withheld(line, shown);
                         }
                         form.outcome(&line, &mut batch.bytes);
                         batch.outcomes += 1;

@@ -15,6 +15,7 @@ use assize_wire::{DomainId, EntityId, Slot};
 use tokio::sync::{Semaphore, oneshot};
 
 use super::archive::{Archive, Batch, OutcomesStart};
+use super::filter::Filter;
 use super::outcome_line::Form;
 use super::{After, Ended, OUTCOME_SUBSCRIBERS_MAX};
 
@@ -74,8 +75,7 @@ pub(super) struct Wanted {
     /// So many at most.
     pub(super) limit: u64,
     pub(super) form: Form,
-    /// Only the outcomes of this entity.
-    pub(super) entity: Option<(DomainId, EntityId)>,
+    pub(super) filter: Filter,
     /// Whoever has heard nothing for so long is told so.
     pub(super) heartbeat: Duration,
 }
@@ -274,11 +274,11 @@ impl Keeper {
         if waiting.answer.is_closed() {
             return;
         }
-        let Wanted { after, through, limit, form, entity, heartbeat } = waiting.wanted;
+        let Wanted { after, through, limit, form, ref filter, heartbeat } = waiting.wanted;
         let quarantine = self.check_quarantine();
         let archive = self.archive.as_mut().map_err(|ended| ended.clone());
         let batch =
-            quarantine.and(archive).and_then(|archive| archive.batch(after, through, limit, form, entity));
+            quarantine.and(archive).and_then(|archive| archive.batch(after, through, limit, form, filter));
         let over = |batch: &Batch| batch.after.whole_slot() >= through;
         let still = waiting.since.elapsed() >= heartbeat;
         match batch {

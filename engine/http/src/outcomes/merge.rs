@@ -11,9 +11,10 @@ use assize_wire::outcome::Outcome;
 use assize_wire::published_stripe::{PUBLISHED_HEADER_BYTES, PublishedError, PublishedStripe};
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::{Part, Parts};
-use assize_wire::{Position, ShardId, Slot};
+use assize_wire::{Position, ShardId, Slot, StreamTime};
 
 use super::After;
+use super::filter::{Filtering, Shown};
 
 /// The stream from a place on, through a slot.
 #[derive(Debug)]
@@ -43,6 +44,18 @@ pub(super) struct Found {
     chunk: Arc<[u8]>,
     /// Where it begins.
     at: usize,
+}
+
+/// One outcome, with all that the stream has about it.
+pub(super) struct Merged<'a> {
+    pub(super) time: StreamTime,
+    pub(super) position: Position,
+    pub(super) outcome: Outcome<'a>,
+    pub(super) part: Option<Part>,
+    pub(super) touched: Touched<'a>,
+    pub(super) tag: Tag,
+    pub(super) by: Submitter,
+    pub(super) shown: Shown,
 }
 
 /// What is next.
@@ -147,13 +160,8 @@ impl Found {
     pub(super) fn outcomes(
         &self,
         after: After,
-        mut give: impl FnMut(
-            &PublishedStripe<'_>,
-            Position,
-            (&Outcome<'_>, Option<Part>),
-            (Touched<'_>, Tag),
-            Submitter,
-        ) -> bool,
+        mut filtering: Filtering<'_>,
+        mut give: impl FnMut(Merged<'_>) -> bool,
     ) -> Result<(), ChunkError> {
         let (shard, slot) = (self.shard, self.slot);
         let malformed = |error| ChunkError::Malformed { shard, error };
@@ -165,11 +173,13 @@ impl Found {
             let (outcome, behind) =
                 Outcome::parse(rest).map_err(|error| malformed(PublishedError::Outcome(error)))?;
             let position = Position { slot, shard, index: outcome.index };
-            let touched =
-                (Touched::take(&mut annex.touched).unwrap_or_default(), tags.next().unwrap_or_default());
+            let touched = Touched::take(&mut annex.touched).unwrap_or_default();
+            let tag = tags.next().unwrap_or_default();
             let by = submitters.next().unwrap_or_default();
             let part: Option<Part> = parts.of_next(&outcome);
-            if after.is_before(position) && !give(&stripe, position, (&outcome, part), touched, by) {
+            let shown = filtering.of_next(&outcome, part, &touched, by, behind);
+            let merged = Merged { time: stripe.time, position, outcome, part, touched, tag, by, shown };
+            if after.is_before(position) && !give(merged) {
                 break;
             }
             rest = behind;

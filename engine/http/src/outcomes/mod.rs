@@ -5,6 +5,7 @@
 //! | `mod.rs` | what a request may say, and what it is answered |
 //! | `ahead.rs` | refuses a position that the cluster cannot have given |
 //! | `outcome_line.rs` | an outcome as JSON, on a line or as a server-sent event |
+//! | `filter.rs` | which outcomes a subscriber gets |
 //! | `keeper.rs` | the thread that reads for all subscribers |
 //! | `archive.rs` | where the chunks lie, how far the stream is complete, from where on it is kept |
 //! | `recent.rs` | the newest outcomes, in memory |
@@ -18,6 +19,7 @@
 
 mod ahead;
 mod archive;
+mod filter;
 mod keeper;
 mod merge;
 mod outcome_line;
@@ -31,8 +33,8 @@ use assize_domain::notation::DomainName;
 use assize_metrics::Board;
 use assize_wire::{DomainId, EntityId, Slot};
 use axum::body::Body;
+use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Query, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::unfold;
@@ -43,8 +45,10 @@ pub use archive::OutcomesStart;
 pub use keeper::{Outcomes, Tap};
 
 use crate::after::{After, NoPosition};
+use crate::guard::{Acting, deny};
 use crate::notation::{domain_of, entity_of};
 use crate::{Faces, Problem};
+use filter::{Filter, Followed};
 use keeper::{Begin, Wanted};
 use outcome_line::Form;
 
@@ -135,7 +139,7 @@ impl Ended {
 
 /// Follows the stream until the caller goes, or as far as it wanted.
 pub(crate) async fn follow(
-    State(faces): State<Faces>,
+    Acting(faces, caller): Acting,
     query: Result<Query<OutcomesQuery>, QueryRejection>,
     headers: HeaderMap,
 ) -> Response {
@@ -145,7 +149,14 @@ pub(crate) async fn follow(
         {
             ahead::check(&faces, position).await?;
         }
-        subscribe(faces.outcomes.as_ref(), (&faces.board, &faces.domains()), query, &headers).await
+        let domains = faces.domains();
+        if let Ok(Query(query)) = &query
+            && let Some((domain, _)) = query.entity(&domains)?
+        {
+            caller.check_follow(domain, &domains).map_err(|denied| deny(&faces.gate, &denied))?;
+        }
+        let followed = caller.followed_domains().map(|domains| Followed { domains, by: caller.by });
+        subscribe(faces.outcomes.as_ref(), (&faces.board, &domains), followed, query, &headers).await
     };
     match subscribed.await {
         Ok(response) => response,
@@ -172,6 +183,7 @@ fn come_back(problem: &Problem) -> Response {
 async fn subscribe(
     outcomes: Option<&Outcomes>,
     (board, domains): (&Board, &DomainRegistry),
+    followed: Option<Followed>,
     query: Result<Query<OutcomesQuery>, QueryRejection>,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
@@ -185,7 +197,13 @@ async fn subscribe(
     let place = outcomes.places.clone().try_acquire_owned();
     let place = place.map_err(|_| Problem::too_many_subscribers(OUTCOME_SUBSCRIBERS_MAX))?;
     let opened = outcomes.open(from).await.map_err(|ended| ended.problem())?;
+    let filter = Filter {
+        entity: query.entity(domains)?,
+        followed: followed.map(Into::into),
+        keeps_positions: headers.contains_key(EVERY_POSITION),
+    };
     let form = match form(headers) {
+        Form::Stripes if filter.followed.is_some() => Form::Lines,
         // Only the replica is sure to have a module's types by the time of its first outcome.
         Form::Stripes if domains.fuel_gauge().is_some() => Form::Lines,
         form => form,
@@ -197,7 +215,7 @@ async fn subscribe(
         through,
         left: limit,
         form,
-        entity: query.entity(domains)?,
+        filter,
         heartbeat,
         // Where it begins is told at once: whoever is cut off before the first outcome can go on there.
         told: Vec::from([form.still(opened.after)]),
@@ -249,7 +267,7 @@ struct Subscriber {
     through: Slot,
     left: u64,
     form: Form,
-    entity: Option<(DomainId, EntityId)>,
+    filter: Filter,
     heartbeat: Duration,
     told: Vec<Vec<u8>>,
     over: bool,
@@ -263,8 +281,9 @@ impl Subscriber {
             return Some(told);
         }
         while !self.over && self.left > 0 && self.after.whole_slot() < self.through {
-            let Subscriber { after, through, left, form, entity, heartbeat, .. } = *self;
-            match self.outcomes.next(Wanted { after, through, limit: left, form, entity, heartbeat }).await {
+            let Subscriber { after, through, left, form, heartbeat, .. } = *self;
+            let filter = self.filter.clone();
+            match self.outcomes.next(Wanted { after, through, limit: left, form, filter, heartbeat }).await {
                 Ok(batch) => {
                     (self.after, self.left) = (batch.after, left.saturating_sub(batch.outcomes));
                     if batch.outcomes > 0 {
@@ -284,6 +303,10 @@ impl Subscriber {
         None
     }
 }
+
+/// With this header a caller hears the position of each outcome that it may not follow. The connector sends it, because
+/// its stored position must keep up with the log.
+const EVERY_POSITION: &str = "assize-every-position";
 
 /// Subscribers at once. Each holds a batch at most, and what its connection has buffered.
 pub const OUTCOME_SUBSCRIBERS_MAX: usize = 64;

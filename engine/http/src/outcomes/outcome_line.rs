@@ -10,6 +10,7 @@ use assize_wire::{Position, StreamTime};
 use serde::Serialize;
 
 use super::After;
+use super::filter::Shown;
 use crate::notation::{base64, domain_name, entity_name, push_key, state_shown, status_name};
 
 /// The time comes with its text, which a whole stripe shares.
@@ -84,6 +85,18 @@ pub(super) fn hide_catalog(line: &mut assize_api::Outcome<'_>) {
     line.response_bytes.clear();
     if let Some(changes) = &mut line.changes {
         changes.clear();
+    }
+}
+
+/// What is left of an outcome whose domain the subscriber may not follow. A member keeps what its head tells anyway.
+pub(super) fn withheld(line: assize_api::Outcome<'_>, shown: Shown) -> assize_api::Outcome<'_> {
+    let assize_api::Outcome { position, slot, shard, index, time_ns, time, key, status, transaction, .. } =
+        line;
+    let bare =
+        assize_api::Outcome { position, slot, shard, index, time_ns, time, ..assize_api::Outcome::default() };
+    match shown {
+        Shown::Member => assize_api::Outcome { key, status, transaction, ..bare },
+        _ => bare,
     }
 }
 

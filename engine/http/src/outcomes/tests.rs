@@ -265,7 +265,7 @@ impl World {
 
 fn positions(archive: &mut Archive, after: &str, limit: u64) -> Result<Vec<String>, Ended> {
     let after = after.parse().expect("a position");
-    let batch = archive.batch(after, Slot(u64::MAX), limit, Form::Lines, None)?;
+    let batch = archive.batch(after, Slot(u64::MAX), limit, Form::Lines, &Default::default())?;
     let lines = String::from_utf8(batch.bytes).expect("text");
     let position = |line: &str| {
         let value: serde_json::Value = serde_json::from_str(line).expect("JSON");
@@ -453,6 +453,7 @@ fn status(served: &Served) -> (StatusCode, Option<axum::response::Response>) {
     match runtime.block_on(super::subscribe(
         Some(&served.outcomes),
         (&served.board, &domains()),
+        None,
         Ok(Query(query)),
         &headers,
     )) {
@@ -471,7 +472,7 @@ fn c5_a_replica_that_is_not_ready_or_quarantined_gives_nothing() {
     let outcomes = served(&world, 1, 1).outcomes;
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     let wanted = super::Wanted {
-        entity: None,
+        filter: Default::default(),
         after: After::Slot(Slot(0)),
         through: Slot(9),
         limit: 1,

@@ -31,7 +31,7 @@ fn end_three(desk: &mut Desk) {
     }
     assert_eq!(send(desk, reserve("declined", 30)), Err("exceeds_limit"));
     assert_eq!(send(desk, post("posted", 31)), Err("exceeds_pending"));
-    assert_eq!(send(desk, json!({"expire": {"timeout": "expired"}})), Err("not_expired"));
+    assert_eq!(send(desk, json!({"expire": {"timeout": "expired"}})), Err("internal"));
     send(desk, post("posted", 25)).unwrap();
     send(desk, void("voided")).unwrap();
     desk.pass_seconds(60);

@@ -66,8 +66,6 @@ pub(crate) struct Usher {
     pub(crate) group_commit: GroupCommit,
     /// A switch to a module waits for the events under way, so no new ones come in (Z8).
     pub(crate) is_paused: bool,
-    /// The events that it looks at are those of this replica's publisher (Z6).
-    pub(crate) takes_catalog: bool,
     /// The highest ballot under which stripes were sealed: none is under it, or a lower one, again (P1).
     ballot_max: Ballot,
     /// One for each shard of this core.
@@ -110,7 +108,6 @@ impl Usher {
             bound,
             group_commit: GroupCommit::default(),
             is_paused: false,
-            takes_catalog: false,
             told_busy: 0,
             requests: 0,
             forwarders: Forwarders::default(),

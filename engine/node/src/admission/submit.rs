@@ -51,6 +51,8 @@ pub(crate) struct Piece<'a> {
     /// Events of the whole request.
     pub(crate) of: u32,
     pub(crate) by: Submitter,
+    /// They are those of this replica's timers or of its publisher, and no connection has brought them (S35, Z6).
+    pub(crate) is_own: bool,
     pub(crate) order: Order,
     /// The shard that takes all that have keys (W8).
     pub(crate) shard: Option<ShardId>,
@@ -135,6 +137,7 @@ impl Usher {
         let mut whole = true;
         let routing = self.routing;
         let (mut validator, batches) = Validator::of(self);
+        validator.note_sender(piece);
         while index < piece.first + piece.count {
             let (event, mut after) = parse(rest, index)?;
             let consumed = piece.events.len() - rest.len();

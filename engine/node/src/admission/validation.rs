@@ -3,7 +3,9 @@
 use alloc::vec::Vec;
 
 use assize_domain::reach::{Excess, Reach as Reaching, ReachReason, Scope};
-use assize_domain::{Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason};
+use assize_domain::{
+    Domain, DomainId, DomainRegistry, EngineReason, Entities, Homes, TransactionReason, is_internal,
+};
 use assize_shards::{DomainCall, PanicGuard, Purpose};
 use assize_wire::event::Event;
 use assize_wire::large::LARGE_RESPONSE_BYTES_MAX;
@@ -17,7 +19,7 @@ use assize_wire::transaction::Transaction;
 use assize_wire::version::ENGINE;
 use assize_wire::{LogicVersion, LogicVersions, ShardId};
 
-use super::submit::Turned;
+use super::submit::{Piece, Turned};
 use super::transaction_size::{Reached, TransactionSize};
 use super::{Batch, Usher};
 use crate::limits::{SCAN_WIDTH, UsherLimits, width_of};
@@ -41,9 +43,22 @@ pub(super) struct Validator<'a> {
     /// Whether the program has a later version of it.
     has_later_version: bool,
     needs: Needs,
-    takes_catalog: bool,
+    /// The events of the domain that the sender may not send.
+    internal: &'a [u8],
+    sender: Sender,
     /// Of the last event, if it reaches.
     reached: Option<Reached>,
+}
+
+/// Where the events come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sender {
+    /// This replica's timers, or its publisher.
+    Core,
+    /// A connection that may do everything. A sweeper has such a one.
+    Trusted,
+    /// An identity of the access list.
+    Listed,
 }
 
 /// What the caller takes from the list of an event's entities.
@@ -60,7 +75,7 @@ enum Needs {
 impl<'a> Validator<'a> {
     /// Also gives the Usher's batches, which the caller fills meanwhile.
     pub(super) fn of(usher: &'a mut Usher) -> (Validator<'a>, &'a mut [Batch]) {
-        let Usher { domains, logic, guard, limits, routing, entities, batches, takes_catalog, .. } = usher;
+        let Usher { domains, logic, guard, limits, routing, entities, batches, .. } = usher;
         let (guard, routing, homes) = (&**guard, *routing, Homes::NONE);
         (
             Validator {
@@ -76,21 +91,42 @@ impl<'a> Validator<'a> {
                 may_reach: false,
                 has_later_version: false,
                 needs: Needs::Homes,
-                takes_catalog: *takes_catalog,
+                internal: &[],
+                sender: Sender::Listed,
                 reached: None,
             },
             batches,
         )
     }
 
+    /// The events that follow are those of this piece.
+    pub(super) fn note_sender(&mut self, piece: &Piece<'_>) {
+        self.sender = match piece.by.as_caller().get() {
+            _ if piece.is_own => Sender::Core,
+            None => Sender::Trusted,
+            Some(_) => Sender::Listed,
+        };
+    }
+
     /// Whether the event is one that its domain can read; adds what it needs to `reach`. It may leave out the homes
     /// that are `known`.
     #[inline(always)]
     pub(super) fn event(&mut self, event: &Event<'_>, known: u64, reach: &mut Reach) -> Result<(), u16> {
-        let domain = event.domain();
-        if domain == ENGINE && event.number().is_some() {
+        if event.domain() == ENGINE && event.number().is_some() {
             return self.command(event, known).map(|needed| *reach = needed);
         }
+        self.of_domain(event, known, reach)?;
+        if is_internal(self.internal, event.payload()) {
+            Err(EngineReason::Internal.number())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The same for any event of a domain, whoever may send it.
+    #[inline(always)]
+    fn of_domain(&mut self, event: &Event<'_>, known: u64, reach: &mut Reach) -> Result<(), u16> {
+        let domain = event.domain();
         let Validator {
             domains,
             logic,
@@ -107,8 +143,10 @@ impl<'a> Validator<'a> {
         if last.is_none_or(|(last, _)| last != domain) {
             let found = logic.get(domain).and_then(|version| domains.get(LogicVersion { domain, version }));
             *last = found
-                .filter(|_| self.takes_catalog || !domains.is_catalog(domain))
+                .filter(|_| self.sender == Sender::Core || !domains.is_catalog(domain))
                 .map(|found| (domain, found));
+            self.internal =
+                found.filter(|_| self.sender != Sender::Core).map_or(&[], Domain::internal_events);
             let newest = domains.newest_of(domain);
             *may_reach = newest.is_some_and(|newest| newest.reach().is_some());
             self.has_later_version = newest.map(Domain::version) > logic.get(domain);
@@ -251,7 +289,11 @@ impl<'a> Validator<'a> {
                 .ok_or(EngineReason::Unreadable as u16);
         };
         let mut reach = Reach { slices: 1 << self.routing.shard_of_key(inner.key()).0, ..Reach::default() };
-        self.event(&inner, known, &mut reach)?;
+        if event.version() == SWEEP_CARRIER_VERSION && self.sender == Sender::Trusted {
+            self.of_domain(&inner, known, &mut reach)?;
+        } else {
+            self.event(&inner, known, &mut reach)?;
+        }
         fits.then_some(reach).ok_or(EngineReason::BadEntities as u16)
     }
 

@@ -3,10 +3,11 @@
 use alloc::vec::Vec;
 
 use assize_domain::DomainRegistry;
-use assize_shards::ReadEntity;
+use assize_shards::{AskedQuery, ReadEntity};
 use assize_wire::large::{LARGE_STATE_BYTES_MAX, QUERY_RESPONSE_BYTES_MAX};
 use assize_wire::limits::padded;
 use assize_wire::message::{Query, Read};
+use assize_wire::submitters::Submitter;
 use assize_wire::{EntityId, ShardId};
 
 use super::readers::Wish;
@@ -69,6 +70,7 @@ impl Dealing {
     pub(crate) fn send_query(
         self,
         query: &Query<'_>,
+        by: Submitter,
         route: Result<(ShardId, &[EntityId]), u16>,
         at: &Standing,
         out: &mut Outbox,
@@ -85,7 +87,7 @@ impl Dealing {
                         .iter()
                         .map(|entity| ReadEntity { index: 0, domain, entity: *entity })
                         .collect(),
-                    query: Some(query.event.bytes().to_vec()),
+                    query: Some(AskedQuery { event: query.event.bytes().to_vec(), by }.into()),
                 };
                 out.send(at.layout.owner(home), CoreMessage::Read(part));
             }

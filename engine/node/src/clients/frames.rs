@@ -13,7 +13,7 @@ use assize_wire::transaction::Transaction;
 
 use super::Clients;
 use super::connections::HeldRequest;
-use crate::access::{Caller, Denied, Right};
+use crate::access::{Caller, Denied};
 use crate::admission::{Epoch, Turned, check_form, write_turned};
 use crate::limits::RETRY_AFTER_US;
 use crate::messages::ConnectionId;
@@ -96,12 +96,19 @@ impl Clients {
                 }
             },
             FrameKind::Read if let Some(query) = Query::parse(frame.payload) => {
-                if !self.denies(id, frame, |caller, _| caller.check(Right::Read), out) {
+                let domain = query.event.domain();
+                if !self.denies(id, frame, |caller, domains| caller.check_read(domain, domains), out) {
                     return Request::Query(frame.request, query, frame_bytes);
                 }
             }
             FrameKind::Read => match Read::parse(frame.payload) {
-                Ok(_) if self.denies(id, frame, |caller, _| caller.check(Right::Read), out) => {}
+                Ok(read)
+                    if self.denies(
+                        id,
+                        frame,
+                        |caller, domains| caller.check_entities(&read, domains),
+                        out,
+                    ) => {}
                 Ok(read) => return Request::Read(frame.request, read, frame_bytes),
                 Err(error) => {
                     self.refuse_and_close(id, frame.request, RefusedCode::BadMessage, error.to_string(), out);

@@ -282,7 +282,7 @@ impl Execution {
         let seat = self.seat_of(home);
         let read = ReadRequest { token, entities };
         match query {
-            Some(event) => self.shards[seat].handle_query(&read, event, at.time_to_come()),
+            Some(query) => self.shards[seat].handle_query(&read, *query, at.time_to_come()),
             None => self.shards[seat].handle_read(read),
         }
     }

@@ -75,6 +75,7 @@ fn pages_of_first_trip(truck: &str) -> BTreeSet<EntityId> {
     domain.entities(&event, &mut named).unwrap();
     let domains = domains::<Fleet>();
     let call = Call {
+        caller: Default::default(),
         reach: domain.reach().unwrap(),
         homes: domains.homes(LogicVersion { domain: domain.id(), version: 1 }),
         event,

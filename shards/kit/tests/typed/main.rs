@@ -4,6 +4,7 @@
 #[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
 mod bank;
 mod beside;
+mod callers;
 mod compact;
 mod dates;
 mod encoding;

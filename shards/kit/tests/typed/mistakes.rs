@@ -95,6 +95,20 @@ fn one_mistake_in_an_attribute_is_one_error() {
 }
 
 #[test]
+fn s35_a_mark_that_would_protect_nothing_does_not_compile() {
+    let nested = "#[derive(Data)] enum Inner { #[internal] Hidden } #[derive(Data)] enum Shop { Other(Id<Cart>), Nested { inner: Inner },";
+    for source in [
+        RIGHT.replace("enum Shop", "#[internal] enum Shop"),
+        RIGHT.replace("{ cart: Id<Cart>", "{ #[internal] cart: Id<Cart>"),
+        RIGHT.replace("struct Grown", "#[internal] struct Grown"),
+        RIGHT.replace("#[derive(Data)] enum Shop {", nested),
+    ] {
+        let (is_built, said) = build_and_run(&source, true);
+        assert!(!is_built && said.contains("`internal` belongs on a variant"), "{said}");
+    }
+}
+
+#[test]
 fn a_rule_can_print_as_the_guide_shows() {
     let page = include_str!("../../../../engine/docs/coding/reports.md");
     let (_, recipe) = page.split_once("## Print from a rule").unwrap();

@@ -6,15 +6,18 @@ use assize_domain::reach::{Excess, ReachReason};
 use assize_domain::{Domain, DomainRegistry, Notation};
 use assize_kit::drive::{Agreed, Guard, LogSlot, Replica, SlotDraft, StripeDraft};
 use assize_kit::{Dice, Draft, Status};
-use assize_shards::{Counters, Piece, ReadEntity, ReadRequest};
-use assize_typed::Logic;
+use assize_shards::{AskedQuery, Counters, Piece, ReadEntity, ReadRequest};
+use assize_typed::{Logic, Typed};
 use assize_wire::event::encode_event;
 use assize_wire::routing::Routing;
+use assize_wire::stripe::{STRIPE_HEADER_BYTES, Stripe};
+use assize_wire::submitters::{Submitter, SubmitterList};
 use assize_wire::transaction::{Summary, encode_head};
 use assize_wire::version::ENGINE;
 use assize_wire::{EngineVersion, EntityId, EventKey, LogicVersion, ShardId, Slot, StreamTime};
 use serde_json::{Value, json};
 
+use crate::callers::Guestbook;
 use crate::limits::{Forest, grow};
 use crate::notes::{Cards, load, pay};
 use crate::reach::{Shelves, domains};
@@ -43,6 +46,8 @@ struct World {
     replica: Replica,
     log: Vec<LogSlot>,
     holds: bool,
+    /// Who has submitted the next stripe's events.
+    submitters: SubmitterList,
 }
 
 impl World {
@@ -55,6 +60,7 @@ impl World {
         let routing = Routing { seed: 5, shards: if way == Way::Alone { 1 } else { 3 } };
         let mut registry = if way == Way::Holds { domains::<L>() } else { DomainRegistry::new() };
         registry.register(newest::<Bank>()).unwrap();
+        registry.register(newest::<Guestbook>()).unwrap();
         let domains = Arc::new(registry);
         let mut logic = domains.newest();
         logic.set(LogicVersion { domain: ENGINE, version: engine.0 });
@@ -63,7 +69,14 @@ impl World {
         for shard in &mut replica.shards {
             shard.set_shipping(way != Way::Borrows);
         }
-        World { routing, domains, replica, log: Vec::new(), holds: way == Way::Holds }
+        World {
+            routing,
+            domains,
+            replica,
+            log: Vec::new(),
+            holds: way == Way::Holds,
+            submitters: SubmitterList::default(),
+        }
     }
 
     /// The keys from 1 on that shard 0 has among three shards, and so also as the only one.
@@ -119,7 +132,15 @@ impl World {
         }
         let mut stripes = vec![None; self.routing.shards.into()];
         stripes[0] = Some(stripe);
-        SlotDraft { time: StreamTime(10), controls: Vec::new(), stripes }.append(&mut self.log, |_, _| {});
+        let list = std::mem::take(&mut self.submitters).finish();
+        SlotDraft { time: StreamTime(10), controls: Vec::new(), stripes }.append(
+            &mut self.log,
+            |_, bytes| {
+                let head = Stripe::parse(bytes).unwrap().head.encode_with_submitters(list.len());
+                bytes[..STRIPE_HEADER_BYTES].copy_from_slice(&head);
+                bytes.extend(&list);
+            },
+        );
     }
 
     /// The last stripe asks every shard about its keys.
@@ -168,6 +189,10 @@ fn encoded(draft: &Draft, key: EventKey, deadline: StreamTime) -> Vec<u8> {
     let mut bytes = Vec::new();
     encode_event(&mut bytes, key, deadline, draft.domain, draft.version, &draft.payload).unwrap();
     bytes
+}
+
+fn asked(query: &Draft) -> AskedQuery {
+    AskedQuery { event: encoded(query, EventKey(1), DEADLINE), by: Submitter::default() }
 }
 
 fn first_entity<L: Logic>(draft: &Draft) -> EntityId {
@@ -320,7 +345,7 @@ fn a6_x12_a_query_counts_as_work_by_the_entities_that_it_uses() {
     let entities =
         vec![ReadEntity { index: 0, domain: query.domain, entity: first_entity::<Shelves>(&query) }];
     let home = &mut world.replica.shards[1];
-    home.handle_query(&ReadRequest { token: 9, entities }, encoded(&query, EventKey(1), DEADLINE), DEADLINE);
+    home.handle_query(&ReadRequest { token: 9, entities }, asked(&query), DEADLINE);
 
     // The run counts 4 and each bin 1, and a step does four such units in the time of a whole event.
     assert_eq!(home.step(100), 11);
@@ -343,11 +368,7 @@ fn a6_fewer_large_queries_than_small_ones_go_before_the_next_slot() {
         let named = ReadEntity { index: 0, domain: query.domain, entity: first_entity::<Shelves>(&query) };
         let home = &mut world.replica.shards[0];
         for token in 0..5 {
-            home.handle_query(
-                &ReadRequest { token, entities: vec![named] },
-                encoded(&query, EventKey(1), DEADLINE),
-                DEADLINE,
-            );
+            home.handle_query(&ReadRequest { token, entities: vec![named] }, asked(&query), DEADLINE);
         }
         home.handle_chosen(world.log[1].ordered.clone(), world.log[1].stripe(0), false);
         home.run();
@@ -417,4 +438,28 @@ fn a14_v3_pages_count_in_slots_of_version_8_and_later_a_digest_stands_for_them()
     assert_eq!(Piece::parse(new.pieces(1)[1]).unwrap().0.changes.len(), 126 + 1);
     assert!(old.outcomes(1)[2].response.is_empty());
     assert_eq!(Excess::of(new.outcomes(1)[2].reason, new.outcomes(1)[2].response).unwrap().needed, 251);
+}
+
+#[test]
+fn s36_each_event_and_each_member_sees_its_own_caller_in_every_way() {
+    let longest = "z".repeat(32);
+    let callers = ["", "till", &longest, "assize", "till", "", "a"];
+    for way in WAYS {
+        let mut world = World::new(way);
+        let sign = |page: usize| draft::<Guestbook>(json!({"sign": {"page": page}}));
+        let mut requests = Vec::new();
+        for (at, name) in callers.iter().enumerate() {
+            // A transaction with two homes would make the stripe borrow.
+            requests.push((2 * at, Request::One(sign(at))));
+            requests.push((2 * at + 1, Request::All(vec![sign(100 + at)])));
+            world.submitters.push(Submitter::named(name).unwrap().with_private_keys(at % 2 == 0), 3);
+        }
+        world.submit(requests);
+        world.run();
+        let of_members = world.outcomes(1).into_iter().filter(|outcome| outcome.domain != ENGINE);
+        let seen: Vec<_> = of_members.map(|it| Typed::<Guestbook>::decode(it.response).unwrap()).collect();
+        let seen: Vec<&str> = seen.iter().map(|name| name.as_deref().unwrap_or("none")).collect();
+        let expected = ["none", "till", &longest, "none", "till", "none", "a"].map(|name| [name; 2]).concat();
+        assert_eq!(seen, expected, "{way:?}");
+    }
 }

@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 use assize_domain::modules::ModuleFacts;
-use assize_typed::modules::{Code, Host, Invocation};
+use assize_typed::modules::{Code, Host, Import, Invocation};
 use assize_wire::Hash;
 
 use instance::{Image, Instance, cause, host_fails};
@@ -129,6 +129,15 @@ impl Loaded {
         all().retain(|known| known.strong_count() > 0);
         all().push(Arc::downgrade(&loaded));
         Ok(loaded)
+    }
+
+    pub(crate) fn imports(&self, import: Import) -> bool {
+        wasmparser::Parser::new(0).parse_all(&self.bytes).any(|payload| match payload {
+            Ok(wasmparser::Payload::ImportSection(all)) => {
+                all.into_iter().flatten().any(|found| found.name == import.name())
+            }
+            _ => false,
+        })
     }
 
     /// Has it compiled in the background. One module is compiled at a time, and none that is gone by its turn.

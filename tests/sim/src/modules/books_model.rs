@@ -69,6 +69,7 @@ impl InForce {
             event: *event,
             named: named.as_slice(),
             now: StreamTime(0),
+            caller: Default::default(),
             engine,
             source: &Stored(states),
             response_bytes_max: reach.response_bytes_max(),

@@ -108,13 +108,6 @@ fn check_group(bridge: &Bridge, group: &str, topic: &str) -> Result<String, Fail
 
 fn check_rights(bridge: &Bridge) -> Result<String, Failure> {
     let (rights, config) = (bridge.replicas.rights()?, &bridge.config);
-    let has = |right: &str| {
-        rights.iter().any(|had| {
-            had == right
-                || had == "operate" && right == "report"
-                || had == "submit *" && right.starts_with("submit ")
-        })
-    };
     let mut needed = vec!["watch".to_owned(), "report".to_owned()];
     needed.extend(config.out.iter().map(|_| "follow".to_owned()));
     let domains = bridge.domains.get();
@@ -123,13 +116,13 @@ fn check_rights(bridge: &Bridge) -> Result<String, Failure> {
         needed
             .extend(["sources".to_owned(), format!("submit {}", domain.map_or("", |domain| domain.name()))]);
     }
-    needed.retain(|right| !has(right));
+    needed.retain(|right| !rights.has_part_of(right));
     needed.sort();
     needed.dedup();
     if !needed.is_empty() {
         return Err(format!("it lacks `{}`: add that to the access list", needed.join("`, `")).into());
     }
-    if !has("read") {
+    if !rights.has_part_of("read") {
         warn(
             "identity",
             "it lacks `read`. So `fill` does not work, and a full table stops all events above 4,064 bytes",

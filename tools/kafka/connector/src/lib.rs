@@ -25,6 +25,7 @@ mod moving;
 mod native;
 mod output;
 mod replicas;
+mod rights;
 mod task;
 mod topics;
 mod words;
@@ -174,6 +175,7 @@ impl Bridge {
         if self.output_patterns().any(|pattern| pattern.contains("{domain}")) {
             let all = self.replicas.domain_names()?;
             names.extend(all.into_iter().filter(|name| self.domains.own.named(name).is_none()));
+            return Ok(self.replicas.rights()?.followed(names));
         }
         Ok(names)
     }

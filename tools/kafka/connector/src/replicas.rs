@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 
 use crate::Failure;
 use crate::output::position::{Place, position_of};
+use crate::rights::Rights;
 
 /// The way to the replicas.
 pub(crate) struct Replicas {
@@ -154,9 +155,9 @@ impl Replicas {
         }
     }
 
-    /// What this program's identity may do, as the access list spells it.
-    pub(crate) fn rights(&self) -> Result<Vec<String>, Failure> {
-        Ok(self.ask_any(|address| self.read::<Caller>(address, "/v1/whoami"))?.may)
+    /// What this program's identity may do.
+    pub(crate) fn rights(&self) -> Result<Rights, Failure> {
+        Ok(Rights(self.ask_any(|address| self.read::<Caller>(address, "/v1/whoami"))?.may))
     }
 
     /// A replica that is not ready may lack the last modules.
@@ -291,6 +292,8 @@ impl Replicas {
         form: &str,
     ) -> Result<Result<(impl Read + use<>, bool), Refusal>, Failure> {
         let asked = self.web.get(address, &format!("/v1/outcomes?from={from}")).header("accept", form);
+        // Otherwise the stored position would fall behind while only domains change that it may not follow.
+        let asked = asked.header("assize-every-position", "1");
         let asked = asked.config().timeout_recv_response(Some(WITHIN)).timeout_per_read(Some(WITHIN)).build();
         let (head, body) = asked.call().map_err(|error| self.web.in_words(&error))?.into_parts();
         if head.status.is_success() {

@@ -33,7 +33,7 @@ impl Drawn {
             DomainName::Name(name.to_owned()).find(domains).map_err(|error| error.to_string())?;
         let schema: Option<Schema> = domains.notation(domain).and_then(|notation| notation.schema());
         let all: Vec<(&str, Value)> =
-            schema.ok_or_else(|| format!("{name} has no schema to draw events from"))?.events;
+            schema.ok_or_else(|| format!("{name} has no schema to draw events from"))?.for_callers().events;
         let find = |wanted: &String| {
             all.iter().find(|(name, _)| name == wanted).cloned().ok_or_else(|| {
                 let known: Vec<&str> = all.iter().map(|(name, _)| *name).collect();

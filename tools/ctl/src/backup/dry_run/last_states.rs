@@ -14,7 +14,7 @@ use assize_wire::outcome::Status;
 use assize_wire::{EventKey, StreamTime};
 
 use super::example::answer;
-use super::new_rules::{NewRules, Scratch};
+use super::new_rules::{NewRules, Scratch, Sent};
 use super::past::Past;
 use crate::backup::indexes::{each_entity, name_of};
 use crate::backup::sweeps::{Offline, unfinished};
@@ -138,7 +138,11 @@ fn run(
     let mut failure = None;
     let mut read =
         |id: EntityId| states.state(agreed, domain, id).map_err(|error| failure = Some(error)).ok()?;
-    let tried = rules.run(event, now, &Past::before(std::iter::empty(), &mut read), scratch);
+    let tried = rules.run(
+        Sent { event, by: Default::default(), now },
+        &Past::before(std::iter::empty(), &mut read),
+        scratch,
+    );
     let changed = tried.run.changes().find(|it| it.before != it.after && !rules.is_page(it.entity));
     let swept = match (&tried.fault, changed) {
         (Some(why), _) => Swept::Fails(format!("fault: {}", on_one_line(why))),

@@ -6,6 +6,7 @@ use assize_domain::reach::{Call, Draft, Source, Transition};
 use assize_domain::{Cell, Domain, DomainRegistry, EngineReason, Entities, Event, Response, States, Verdict};
 use assize_module::{Candidate, INDEX_NOT_WHOLE};
 use assize_wire::outcome::Status;
+use assize_wire::submitters::Submitter;
 use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, StreamTime};
 
 use super::past::Past;
@@ -56,6 +57,14 @@ impl Tried<'_> {
     }
 }
 
+/// An event, with what its rules see beside the states.
+#[derive(Clone, Copy)]
+pub(super) struct Sent<'a> {
+    pub(super) event: Event<'a>,
+    pub(super) by: Submitter,
+    pub(super) now: StreamTime,
+}
+
 impl NewRules {
     pub(super) fn of(
         module: &Candidate,
@@ -94,13 +103,8 @@ impl NewRules {
         })
     }
 
-    pub(super) fn run<'s>(
-        &self,
-        event: Event<'_>,
-        now: StreamTime,
-        past: &Past<'_>,
-        scratch: &'s mut Scratch,
-    ) -> Tried<'s> {
+    pub(super) fn run<'s>(&self, sent: Sent<'_>, past: &Past<'_>, scratch: &'s mut Scratch) -> Tried<'s> {
+        let Sent { event, by, now } = sent;
         let domain = self.domain();
         scratch.runs.clear();
         scratch.named.clear();
@@ -115,6 +119,7 @@ impl NewRules {
                 event,
                 named: named.as_slice(),
                 now,
+                caller: by.as_caller(),
                 engine,
                 source: past,
                 response_bytes_max: reach.response_room(event.payload(), engine),
@@ -123,7 +128,7 @@ impl NewRules {
             let (response, changes) = draft.transitions();
             runs.add(ended.expect("the past never misses"), response, changes)
         } else {
-            scratch.run_on_cells(domain, event, now, past)
+            scratch.run_on_cells(domain, sent, past)
         };
         let run = scratch.runs.get(at);
         let fault = scratch.fault.take().filter(|_| run.ended.0 == Status::Fault);
@@ -135,8 +140,7 @@ impl Scratch {
     fn run_on_cells(
         &mut self,
         domain: &dyn Domain,
-        event: Event<'_>,
-        now: StreamTime,
+        Sent { event, by, now }: Sent<'_>,
         past: &Past<'_>,
     ) -> RunAt {
         let Scratch { named, state, before, cells, response, runs, fault, .. } = self;
@@ -149,7 +153,7 @@ impl Scratch {
         cells.clone_from(before);
         response.clear();
         let mut verdict = None;
-        let mut states = States::within(cells, domain.state_bytes_max());
+        let mut states = States::within(cells, domain.state_bytes_max()).of_caller(by.as_caller());
         *fault = guarded(&mut || verdict = Some(domain.evaluate(&event, now, &mut states, response))).err();
         let changes = (0..cells.len()).filter(|at| cells[*at].is_changed()).map(|at| Transition {
             entity: named.as_slice()[at],

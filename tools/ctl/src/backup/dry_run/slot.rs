@@ -13,10 +13,11 @@ use assize_wire::annex::Tag;
 use assize_wire::outcome::Status;
 use assize_wire::source::carried;
 use assize_wire::stripe::Stripe;
+use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::Summary;
 use assize_wire::{EventKey, Position, ShardId, StreamTime};
 
-use super::new_rules::{NewRules, Scratch, Tried};
+use super::new_rules::{NewRules, Scratch, Sent, Tried};
 use super::past::Past;
 use super::report::{Finding, Report};
 use super::runs::{Recorded, Recorder, Run};
@@ -39,6 +40,7 @@ pub(super) struct Replayed<'a> {
     /// Its own, or that of its transaction.
     pub(super) key: EventKey,
     pub(super) event: Event<'a>,
+    pub(super) by: Submitter,
     pub(super) run: Run<'a>,
     pub(super) head: Option<Head>,
 }
@@ -90,7 +92,8 @@ impl<'m> DryRun<'m> {
             for old in members {
                 if let Some(kind) = kind_of(old.event, rules) {
                     past.has_room = old.run.ended != (Status::Rejected, EngineReason::NoRoom.number());
-                    let mut new = rules.run(old.event, old.time, &past, &mut self.scratch);
+                    let sent = Sent { event: old.event, by: old.by, now: old.time };
+                    let mut new = rules.run(sent, &past, &mut self.scratch);
                     let had_fuel = fuel <= FUEL_MAX.into();
                     fuel += new.fuel;
                     if had_fuel
@@ -151,7 +154,8 @@ fn in_order<'a>(
         let bytes = stripes.iter().find(|(of, _)| of == shard).map(|(_, bytes)| (**bytes).as_ref());
         let Some(Ok(stripe)) = bytes.map(Stripe::parse) else { continue };
         let mut head: Option<Head> = None;
-        for (outcome, event) in outcomes.iter().zip(stripe.events().map_while(Result::ok)) {
+        let submitted = stripe.events().map_while(Result::ok).zip(submitters::each(stripe.submitters));
+        for (outcome, (event, by)) in outcomes.iter().zip(submitted) {
             let index = outcome.index;
             let event = carried(&event).unwrap_or(event);
             head = head.filter(|head| index <= head.last_index).or_else(|| {
@@ -164,7 +168,7 @@ fn in_order<'a>(
                 && let Some(at) = places.remove(&(key, index))
             {
                 let position = Position { slot: *slot, shard: *shard, index };
-                events.push(Replayed { position, time: *time, key, event, run: runs.get(at), head });
+                events.push(Replayed { position, time: *time, key, event, by, run: runs.get(at), head });
             }
         }
     }

@@ -91,7 +91,8 @@ fn lacks_room(
     if at_risk.is_empty() {
         return Ok(false);
     }
-    let may_read = bridge.replicas.rights()?.iter().any(|right| right == "read");
+    let name = domains.newest_of(domain).map_or("", |known| known.name());
+    let may_read = bridge.replicas.rights()?.has(&format!("read {name}"));
     Ok(!may_read || client.read(domain, &at_risk)?.iter().any(Option::is_none))
 }
 

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Instant;
 
 use assize_client::{Sender, SenderTurn, SourceError, SourceLink};
+use assize_domain::EngineReason;
 use assize_domain::SourceReason;
 use assize_wire::outcome::Status;
 use assize_wire::source::fingerprint;
@@ -148,6 +149,10 @@ pub(super) fn compare(
             link.flush(&mut turn)?;
             match turn[0].refused.take() {
                 None => {}
+                // A publish has marked the event since it was taken, so nobody can compare it.
+                Some(SourceError::Refused { reason, .. }) if reason == EngineReason::Internal.number() => {
+                    open.sender.take_back();
+                }
                 Some(SourceError::Refused { status: Status::Conflict, .. }) => {
                     return break_off(link, partition, "the last record that was read is another one now");
                 }

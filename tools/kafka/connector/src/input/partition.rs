@@ -29,8 +29,8 @@ pub(super) struct Partition<'a> {
     pub(super) assigned: bool,
     /// The bad records that were taken last, and the offset after them.
     pub(super) bad_run: (u32, u64),
-    /// The number of an event that only the cluster knew to be over its limits.
-    pub(super) too_large: u64,
+    /// The number of a record that the cluster will never take, and why.
+    pub(super) refused: Option<(u64, &'static str)>,
     /// Carriers of the next round at most. All behind a refused one are logged in vain, so a refusal makes it small.
     pub(super) window: usize,
 }
@@ -104,7 +104,11 @@ impl Partition<'_> {
     pub(super) fn handle_refusal(&mut self, error: SourceError, domains: &DomainRegistry) {
         match error {
             SourceError::Refused { number, reason, .. } if reason == EngineReason::BadEntities.number() => {
-                self.too_large = number;
+                self.refused = Some((number, "it is larger than this cluster accepts"));
+                self.begin_again();
+            }
+            SourceError::Refused { number, reason, .. } if reason == EngineReason::Internal.number() => {
+                self.refused = Some((number, EngineReason::Internal.words()));
                 self.begin_again();
             }
             error => self.stop(&self.explain(error, domains)),

@@ -90,7 +90,7 @@ fn add<'a>(bridge: &'a Bridge, partitions: &mut Partitions<'a>, (at, number, tas
         moved: false,
         assigned: partitions.get(&(at, number)).is_some_and(|before| before.assigned),
         bad_run: (0, 0),
-        too_large: 0,
+        refused: None,
         window: usize::MAX,
     };
     partitions.insert((at, number), partition);
@@ -290,8 +290,8 @@ impl<'a, 'b> Reader<'a, 'b> {
         }
         let what = record.map_or(What::End, |record| match reading.record(&record) {
             None => What::Tombstone,
-            Some(_) if next == partition.too_large => {
-                What::Bad(record, "it is larger than this cluster accepts".to_owned())
+            Some(_) if let Some((_, why)) = partition.refused.filter(|(number, _)| *number == next) => {
+                What::Bad(record, why.to_owned())
             }
             Some(Ok(said)) => What::Event(record, said),
             Some(Err(reason)) => What::Bad(record, shortened(&reason)),

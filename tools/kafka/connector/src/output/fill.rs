@@ -31,10 +31,7 @@ impl Fill {
     pub(super) fn step(&mut self, bridge: &Bridge, holder: &mut Holder<'_>) -> Result<(), Failure> {
         let domains = match &mut self.domains {
             Some(left) => left,
-            unknown => {
-                let names = bridge.replicas.domain_names()?;
-                unknown.insert(if names.is_empty() { bridge.domains.own_names() } else { names })
-            }
+            unknown => unknown.insert(filled_domains(bridge)?),
         };
         let Some(domain) = domains.last() else {
             holder.position.states = States::Whole;
@@ -77,12 +74,24 @@ impl Fill {
     }
 }
 
+/// The states of a domain that it does not follow would never be brought up to date.
+fn filled_domains(bridge: &Bridge) -> Result<Vec<String>, Failure> {
+    let names = bridge.replicas.domain_names()?;
+    let all = if names.is_empty() { bridge.domains.own_names() } else { names };
+    Ok(bridge.replicas.rights()?.followed(all))
+}
+
 /// The command. It returns when the topic has all states.
 pub(crate) fn fill(bridge: &Bridge) -> Result<(), Failure> {
     let out = bridge.out()?;
     let topic = out.states.as_ref().ok_or("[kafka.out] has no `states`")?;
-    if !bridge.replicas.rights()?.iter().any(|right| right == "read") {
-        return Err("the identity in [kafka] needs the right `read` for this".into());
+    let rights = bridge.replicas.rights()?;
+    if let Some(domain) = filled_domains(bridge)?.iter().find(|domain| !rights.has(&format!("read {domain}")))
+    {
+        return Err(format!(
+            "the identity in [kafka] needs the right `read` for this, at least as `read {domain}`"
+        )
+        .into());
     }
     let tails = Tails::new(bridge)?;
     let (Found::Position(position, standing), _) = Found::read(bridge, &tails, false)? else {

@@ -2,7 +2,7 @@
 //
 // An id is a name within a set of books: `cash` or a UUID lies in set 0, and `7:cash` in set 7. Each set is a
 // partition, so an event may follow any id of its set, and different sets use different cores.
-import { domain, query, reach, t, type TxOf } from "@assize/rules";
+import { domain, internal, query, reach, t, type TxOf } from "@assize/rules";
 
 import { reasons } from "./reasons.js";
 
@@ -199,7 +199,7 @@ export const app = domain("ledger", {
         post: reach(Posting, small),
         void: reach(Voiding, small),
         /** The engine sends this when a reservation's time is over. */
-        expire: reach({ timeout: t.id("timeout") }, small),
+        expire: internal(reach({ timeout: t.id("timeout") }, small)),
         /** Without a time, the present one. */
         balance: query({ account, at }),
         statement: query(Period),
