@@ -15,6 +15,7 @@ fn main() -> std::io::Result<()> {
     fields.push(json!({"name": "filler", "holds": {"list": [{"unsigned": 64}, 506]}}));
     std::fs::create_dir_all(&folder)?;
     std::fs::write(folder.join("wide.wasm"), wide.file())?;
+    std::fs::write(folder.join("callers.wasm"), Tally::times(1).with_callers().file())?;
     std::fs::write(folder.join("1.wasm"), first.file())?;
     std::fs::write(folder.join("2.wasm"), Tally::times(10).file())
 }
