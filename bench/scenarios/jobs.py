@@ -8,24 +8,29 @@ from pathlib import Path
 from launcher.checks import Json, equal
 from launcher.processes import output
 from launcher.replicas import Replicas
+from suite.driver import Driver
+from suite.trial import Client
 
+from .clients import install
 from .modules import await_compiler, publish
-from .round import Cases, Round
+from .round import TOP, Cases, Round
 
 ACCOUNTS = 100
+LANGUAGES = "python typescript java go"
 FEW = 100
 """The size of the jobs that do not grow with the input."""
 
 Jobs = dict[str, Callable[[], object]]
 
 
-def jobs(run: Round, *, folder: str = "target/modules", rows: int = 20_000, times: int = 10) -> Cases:
-    """Imports, lists, queries, followers, backups, restores, dry runs and purges on one core: with so many rows, and so many times more.
+def jobs(run: Round, *, folder: str = "target/modules", rows: int = 20_000, times: int = 10, languages: str = LANGUAGES) -> Cases:
+    """Commands, clients and the Kafka connector on one core: with so many rows, and so many times more.
 
     The replica gets that many items, reservations, and transfers of the ledger. A job that names a number has that size on both sides.
     --folder has ledger.wasm, which `.ci/run modules` builds.
     """
     module = Path(folder, "ledger.wasm").resolve()
+    clients = [install(run, language) for language in languages.split()]
     seconds: dict[int, dict[str, float]] = {}
     for size in run.in_turn([rows, rows * times]):
         agreed = f"--entity-capacity {8 * size + 100_000}"
@@ -36,6 +41,11 @@ def jobs(run: Round, *, folder: str = "target/modules", rows: int = 20_000, time
         with run.cluster(1, agreed=f"{agreed} --warden-ttl 1s") as cluster:
             timed(imports(cluster, size, with_ledger=False))
             seconds[size] |= timed({"purge, with keys that live for 1 s": lambda: ask(cluster, "purge")})
+        for client in clients:
+            with run.cluster(1, agreed=agreed) as cluster:
+                seconds[size] |= timed(calls(cluster, client, size))
+        printed = output(["env", f"ASSIZE_BIN={run.programs}", TOP / "tests/kafka/run", "Backlog", size])
+        seconds[size]["Kafka: from a topic to a topic"] = float(printed.split()[-1])
     for job in seconds[rows]:
         for size in sorted(seconds):
             yield f"{job}: {size:,} rows", {"s": seconds[size][job]}
@@ -95,6 +105,23 @@ def reads(cluster: Replicas, size: int) -> Jobs:
         "get 1": lambda: ask(cluster, "get ledger transfer:t0"),
         "query 1": lambda: ask(cluster, "query ledger", '{"statement": {"account": "cash"}}'),
         "follow the outcomes": lines(3 * size, f"tail --from oldest --limit {3 * size}"),
+    }
+
+
+def calls(cluster: Replicas, client: Client, size: int) -> Jobs:
+    """The times include the way through the driver of the clients' suite, which takes and gives JSON."""
+    driver = Driver(client.driver, cluster.folder / "driver.log")
+    equal("connect", driver.call("connect", urls=[f"http://{cluster.addresses('http')}"]), {"ok": True})
+    events = [{"domain": "inventory", "event": {"adjust": {"item": f"item:1:{number}", "delta": 1, "reason": 0}}} for number in range(size)]
+
+    def gives_all(member: str, call: str, **members: object) -> Callable[[], None]:
+        return lambda: equal(f"the {member} of {call}", len(driver.call(call, **members)[member]), size)
+
+    return {
+        f"{client.language}: submit all": gives_all("endings", "submit_all", events=events),
+        f"{client.language}: list a domain": gives_all("entities", "list", domain="inventory"),
+        f"{client.language}: follow the outcomes": gives_all("outcomes", "outcomes", after="oldest", limit=size),
+        f"{client.language}: close": driver.finish,
     }
 
 

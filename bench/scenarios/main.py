@@ -61,6 +61,7 @@ ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tig
 ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "frozen", "requests", "restore", "sweep", "absence", "replacement", "restoration"}
 ONCE |= {"ages", "tpcc_ages", "backfill", "starts", "jobs"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
+BUILDS["jobs"] = BUILDS["kafka"]
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "absence", "replacement", "restoration", "flood", "sweep"], "--bins --example applications")
 BUILDS |= dict.fromkeys(["ages", "tpcc_ages", "modules", "looping", "typescript", "trying", "backfill", "starts"], BUILDS["ledger"])
 
