@@ -136,8 +136,9 @@ pub enum Look {
     Absent(Vacancy),
 }
 
-/// A recorded submission, by its number in order of arrival.
+/// A recorded submission, by its number in order of arrival. A step of a sheet has no room for padding around it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(Rust, packed(4))]
 pub struct Seen(pub(crate) u64);
 
 /// A key is not live. The ring may still have an expired entry of it, at this position.
@@ -408,7 +409,7 @@ impl Warden {
     /// When that is not decided yet, or the entry is no longer there.
     #[must_use]
     pub fn first(&self, seen: Seen) -> First {
-        assert!(seen.0 < self.next, "entry {} is not below {}", seen.0, self.next);
+        assert!(seen.0 < self.next, "entry {} is not below {}", { seen.0 }, self.next);
         self.entry(seen.0).first()
     }
 
