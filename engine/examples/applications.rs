@@ -27,6 +27,9 @@ fn main() -> ExitCode {
         ),
         Ok("tickets") => assize::program::main("applications", &[register_tickets], None),
         Ok("bank") => assize::program::main("applications", &[assize_applications::register_bank], None),
+        Ok("payouts") => {
+            assize::program::main("applications", &[assize_applications::register_payouts], None)
+        }
         Ok("tpcc") => assize::program::main("applications", &[tpcc], None),
         _ => assize::program::main("applications", &[ledger, tpcc, register_tickets], None),
     }

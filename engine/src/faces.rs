@@ -28,6 +28,7 @@ pub(crate) fn serve(
     bulletin: &Arc<Bulletin>,
     began: Instant,
     publish: assize_http::Publish,
+    sweeps: crate::sweeper::Sweeps,
 ) -> io::Result<Option<Asked>> {
     let Some(http) = replica.http.take() else { return Ok(None) };
     let (agreed, speaks) = (&replica.agreed, replica.domains.speaks());
@@ -74,6 +75,7 @@ pub(crate) fn serve(
         leadership: leadership.clone(),
         upgrade: upgrade.clone(),
         purge: Arc::new(move |through| purger.order(through)),
+        resume_calls: Arc::new(move || sweeps.resume_calls()),
         changing: changing.clone(),
         first_list,
         local: LocalReader::new(agreed.cluster, reachable(replica.addresses[0]), Arc::clone(&replica.gate)),

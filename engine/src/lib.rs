@@ -22,6 +22,7 @@ mod addresses;
 mod alarms;
 pub mod boot;
 mod bootstrap;
+mod calls;
 mod certificates;
 pub mod cli;
 mod demo;

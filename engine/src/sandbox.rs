@@ -36,6 +36,12 @@ enum Request {
     },
     PassSeconds(u32),
     Sweep,
+    Calls,
+    Answer {
+        call: String,
+        status: u16,
+        body: String,
+    },
 }
 
 /// Returns at the end of its input.
@@ -79,6 +85,11 @@ fn answer(sandbox: &mut Sandbox<()>, request: Request, description: Option<&str>
         }
         Request::PassSeconds(seconds) => {
             sandbox.pass_seconds(seconds.into());
+            Value::Null
+        }
+        Request::Calls => sandbox.calls().into(),
+        Request::Answer { call, status, body } => {
+            sandbox.answer(&call, status, &body);
             Value::Null
         }
         Request::Sweep => {

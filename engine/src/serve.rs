@@ -21,6 +21,7 @@ use crossbeam_channel::{Receiver, after, never, select, tick};
 
 use crate::addresses;
 use crate::boot::{self, BootError, Replica};
+use crate::calls::{self, Calls};
 use crate::config::{Agreed, ConfigFile};
 use crate::edited::Edited;
 use crate::exit::{Exit, complain, end_hung};
@@ -86,6 +87,7 @@ pub(crate) struct Damage {
 struct Beside<'a> {
     asked: Option<&'a Asked>,
     modules: Modules,
+    calls: Calls,
 }
 
 impl Life {
@@ -137,6 +139,7 @@ impl Life {
             }
             tracing::warn!(code = %"fault-rehearsed", %fault, "this replica is going to be wrong on purpose");
         }
+        calls::check_secrets(file).map_err(|error| self.complain(&error, Exit::Usage))?;
         // Before the wait for an address that would be refused anyway. The start checks late names again.
         let list = boot::list_in(&file.config.data_directory);
         let warn = |text: &String| tracing::warn!(code = %"open-to-all", "{text}");
@@ -225,9 +228,9 @@ impl Life {
         let port = replica.http.as_ref().map(Bound::try_clone).transpose().map_err(no_http)?;
         let no_thread = |error| self.complain(&format!("starting a thread: {error}"), Exit::Host);
         let (sweeps, _sweeping) = crate::sweeper::start(&file.config, &replica).map_err(no_thread)?;
-        let modules = Modules::new(&file.config, &replica, sweeps);
-        let asked =
-            faces::serve(file, &mut replica, &bulletin, started, modules.publish()).map_err(no_http)?;
+        let modules = Modules::new(&file.config, &replica, sweeps.clone());
+        let asked = faces::serve(file, &mut replica, &bulletin, started, modules.publish(), sweeps.clone())
+            .map_err(no_http)?;
         *standby = None;
         asked.iter().for_each(|asked| self.print(format_args!("http {}", asked.address)));
         let watched = port.as_ref().map(Bound::try_clone).transpose().map_err(no_http)?;
@@ -243,7 +246,7 @@ impl Life {
             file,
             replica,
             &bulletin,
-            Beside { asked: asked.as_ref(), modules },
+            Beside { asked: asked.as_ref(), modules, calls: Calls::new(&file.config, sweeps) },
             started,
             &edited,
         );
@@ -281,8 +284,8 @@ impl Life {
         &self,
         file: &ConfigFile,
         mut replica: Replica,
-        bulletin: &Bulletin,
-        Beside { asked, modules }: Beside<'_>,
+        bulletin: &Arc<Bulletin>,
+        Beside { asked, modules, mut calls }: Beside<'_>,
         started: Instant,
         edited: &Edited,
     ) -> Result<Next, RingError> {
@@ -325,6 +328,7 @@ impl Life {
                         }
                     }
                     Ok(Notice::Scanned(ask, step)) => replica.scanner.questions.answer(ask, step),
+                    Ok(Notice::CallsDue(due)) => calls.handle_due(due, &replica, bulletin),
                     Ok(Notice::Module(output)) => modules.handle_output(output).map_err(|error| self.complain(&error, Exit::Host))?,
                     Ok(Notice::Purged(discarded, through)) => replica.purger.handle_purged(&discarded, through),
                     Ok(Notice::Replayed(slot)) => replica.handle_replayed(slot),

@@ -20,7 +20,7 @@ use assize_domain::{Domain, LogicVersion};
 use assize_gate::{Gate, crew};
 use assize_metrics::{Board, ShardNumbers, SweepReadings};
 use assize_module::{Fit, STACK_BYTES, Sweeping, at_once};
-use assize_node::sweep::{Advance, Halt, Job, MisfitSearch, Place, Searched, Sweep};
+use assize_node::sweep::{self, Advance, Halt, Job, MisfitSearch, Place, Searched, Sweep};
 use assize_shards::Scanned;
 use assize_wire::{DomainId, ShardId};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
@@ -115,6 +115,27 @@ impl Sweeps {
         })?;
         started.insert(logic, is_complete);
         Ok(Sweeping::UnderWay)
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.host.check_leads().is_ok()
+    }
+
+    /// Whether the cluster was restored, and nobody is known to have resumed its calls (I9).
+    pub(crate) fn are_calls_held(&self) -> bool {
+        at_once(sweep::are_calls_held(&mut Link::new(&self.host), &self.host.agreed)).unwrap_or(true)
+    }
+
+    /// Has the log say that calls may leave, unless it does.
+    pub(crate) fn resume_calls(&self) -> Result<(), String> {
+        let resume = || at_once(sweep::resume_calls(&mut Link::new(&self.host), &self.host.agreed));
+        match self.are_calls_held().then(|| self.host.check_leads().and_then(|()| resume())) {
+            None | Some(Ok(())) => Ok(()),
+            Some(Err(Halt::Failed(why))) => Err(why),
+            Some(Err(Halt::Waits | Halt::Unwanted)) => {
+                Err("this replica does not lead: ask the one that does".into())
+            }
+        }
     }
 
     /// Looks for a while whether all entities fit the indexes that this version would fill (A34).

@@ -71,6 +71,6 @@ pub use registrar::{ReadAnswer, ReadEntity, ReadRequest};
 pub use rehearsal::Rehearsal;
 pub use shard::{Shard, ShardConfig};
 pub use stripe_bytes::StripeBytes;
-pub use timers::{DueEvent, TimerIndex, TimerTrouble};
+pub use timers::{CallCounts, DueEvent, TimerIndex, TimerTrouble};
 pub use warden::{KeyLifetime, KeysAt, RingUse, SavedKeys, StoredTable, TablePiece};
 pub use work::Work;

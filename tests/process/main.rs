@@ -11,6 +11,7 @@
 //! | `answers.rs` | what is a client told when there is no room, no time, or another body |
 //! | `applications/` | transactions, timers, changes, and domains that join |
 //! | `archive/` | does a restore keep what the status has promised, beside a store that loses and spoils objects |
+//! | `calls/` | does each call of a rule leave, and its answer apply once |
 //! | `cluster/` | what holds of three replicas under load when they are killed, cut off, or their disks fail |
 //! | `ctl/` | what `assizectl` tells of a running cluster, and of a stopped replica |
 //! | `federation.rs` | do three processes find each other by themselves, and refuse whom they do not know |
@@ -46,6 +47,7 @@ mod bad_input;
 mod bad_manners;
 #[cfg(feature = "long")]
 mod bounded;
+mod calls;
 mod capacity;
 #[cfg(feature = "long")]
 mod checkpoints;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use assize_tls::Identity;
 use serde_json::Value;
 use ureq::http::{HeaderValue, Uri};
+use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::typestate::{WithBody, WithoutBody};
 use ureq::unversioned::resolver::DefaultResolver;
 use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
@@ -150,6 +151,16 @@ pub fn is_this_machine(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
     host.eq_ignore_ascii_case("localhost")
         || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback() || ip.is_unspecified())
+}
+
+/// For servers other than replicas. It trusts the system's authorities, or those of `SSL_CERT_FILE`.
+#[must_use]
+pub fn system_tls() -> TlsConfig {
+    let roots = rustls_native_certs::load_native_certs().certs;
+    TlsConfig::builder()
+        .root_certs(RootCerts::from(roots.iter().map(|root| Certificate::from_der(root).to_owned())))
+        .unversioned_rustls_crypto_provider(assize_tls::provider())
+        .build()
 }
 
 /// What to add to a failure, if the environment has sent the request through a proxy.

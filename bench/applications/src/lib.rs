@@ -9,6 +9,7 @@ mod bank;
 pub mod company;
 mod flood;
 mod payments;
+pub mod payouts;
 pub mod terminals;
 pub mod tickets;
 mod times;
@@ -45,6 +46,14 @@ pub fn register(domains: &mut DomainRegistry, tpcc: bool) -> Result<(), TypedErr
 #[inline(never)]
 pub fn register_tickets(domains: &mut DomainRegistry) -> Result<(), TypedError> {
     register_checked::<tickets::Tickets>(domains)
+}
+
+/// Adds the domain `payouts`.
+///
+/// # Errors
+/// As [`register`].
+pub fn register_payouts(domains: &mut DomainRegistry) -> Result<(), TypedError> {
+    register_checked::<payouts::Payouts>(domains)
 }
 
 /// Adds the bank of `assize new`.

@@ -258,6 +258,7 @@ impl Replica {
             Output::HandOver { .. }
             | Output::Switch { .. }
             | Output::Scanned(..)
+            | Output::CallsDue(_)
             | Output::Module(_)
             | Output::Purged { .. } => {}
             Output::Stages(_) | Output::Measure | Output::Replayed(_) | Output::Listen | Output::Serving => {}

@@ -133,6 +133,8 @@ pub enum Passing {
     Founders,
     /// No checkpoint becomes active.
     Checkpoint,
+    /// Calls cannot leave, or fail: a hash of which.
+    Calls(u64),
     /// A certificate, the access list or the audit log: the number of the alarm.
     Gate(u64),
 }

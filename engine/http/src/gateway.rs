@@ -305,7 +305,7 @@ impl Gateway {
     }
 
     /// Ends all threads, which give up what is not decided. Nobody may wait for an answer any more.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         for Way { requests, waker, .. } in std::mem::take(&mut *self.shared.threads()).into_values() {
             drop(requests);
             waker.wake();

@@ -22,6 +22,7 @@
 //! | `cluster.rs` | `GET /v1/cluster`: all replicas, as this one sees them |
 //! | `leadership.rs` | `POST /v1/leadership`: has the leader hand over |
 //! | `upgrade.rs` | `POST /v1/engine`: has the cluster switch to another version |
+//! | `calls.rs` | `POST /v1/calls/resume`: lets the calls of a restored cluster leave |
 //! | `purge.rs` | `POST /v1/purge`: has this replica delete the files that hold old events |
 //! | `members.rs` | `/v1/members`: the list of members, and orders to change it |
 //! | `bulletin.rs` | where the others are, and what went wrong |
@@ -56,6 +57,7 @@ mod asking;
 mod backup;
 mod bounded;
 mod bulletin;
+mod calls;
 mod check;
 mod cluster;
 mod cursor;
@@ -114,6 +116,7 @@ use assize_wire::manifest::ChosenList;
 pub use after::{After, NoPosition};
 pub use assize_domain::notation::DomainName;
 pub use bulletin::{ALARMS_MAX, Alarm, Bulletin, News, Passing, Place};
+pub use calls::ResumeCalls;
 pub use cluster::Neighbours;
 #[doc(hidden)]
 pub use cursor::Cursor;
@@ -121,7 +124,7 @@ pub use entities::ReadQuery;
 #[doc(hidden)]
 pub use events::probe_body;
 pub use events::{SubmitQuery, Wait};
-pub use gateway::{Accepted, Gateway, GatewayError, Submitted};
+pub use gateway::{Accepted, Gateway, GatewayError, Order, Submitted};
 pub use hosts::Hosts;
 pub use kafka::KafkaNews;
 pub use leadership::{Leadership, LeadershipBody};
@@ -159,6 +162,8 @@ pub struct Faces {
     pub upgrade: Upgrade,
     /// Where a purge is ordered.
     pub purge: Purge,
+    /// Where the calls of a restored cluster are resumed.
+    pub resume_calls: ResumeCalls,
     /// Where it is asked to change the members or the parameters.
     pub changing: Changing,
     /// List 0, as this replica is configured.

@@ -9,8 +9,8 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query};
 use serde::Deserialize;
 
+use crate::Problem;
 use crate::guard::{Acting, readable};
-use crate::{Faces, Problem};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -37,6 +37,7 @@ pub const ROUTES: &[(&str, &str, Needs)] = &[
     ("/v1/leadership", "POST", Needs::Right(Right::Operate)),
     ("/v1/engine", "POST", Needs::Right(Right::Operate)),
     ("/v1/purge", "POST", Needs::Right(Right::Operate)),
+    ("/v1/calls/resume", "POST", Needs::Right(Right::Operate)),
     ("/v1/members", "GET", Needs::Right(Right::Watch)),
     ("/v1/members", "POST", Needs::Right(Right::Operate)),
     ("/v1/kafka", "POST", Needs::Right(Right::Report)),

@@ -46,6 +46,7 @@ pub(crate) fn router(faces: Faces) -> Router {
         .route("/v1/leadership", post(leadership::hand_over).route_layer(audited.clone()))
         .route("/v1/members", get(members::list).merge(post(members::change).route_layer(audited.clone())))
         .route("/v1/purge", post(crate::purge::purge).route_layer(audited.clone()))
+        .route("/v1/calls/resume", post(crate::calls::resume).route_layer(audited.clone()))
         .route("/v1/engine", post(upgrade::switch).route_layer(audited))
         .route("/v1/kafka", post(crate::kafka::report))
         .route("/v1/events", post(submit))

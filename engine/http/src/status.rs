@@ -167,6 +167,8 @@ fn shard_status((shard, numbers): (usize, &ShardNumbers)) -> ShardStatus {
         copies_matched: numbers.copies_matched,
         outcomes_held: numbers.outcomes_held,
         timers: numbers.timers,
+        calls_open: numbers.calls_open,
+        calls_parked: numbers.calls_parked,
         timers_overdue_s: numbers.timers_overdue_s,
     }
 }
@@ -211,10 +213,12 @@ fn troubles(readings: &Readings) -> Vec<String> {
     let (damaged, copied, all) =
         (sum(|core| core.damaged_records), sum(|core| core.copied_bytes), sum(|core| core.copy_bytes));
     let overdue_s = readings.shards.iter().map(|shard| shard.timers_overdue_s).max().unwrap_or(0);
+    let parked: u64 = readings.shards.iter().map(|shard| shard.calls_parked).sum();
     let left = all.saturating_sub(copied);
     let troubles = [
         (damaged > 0).then(|| format!("damaged records without a copy: {damaged}")),
         (overdue_s > 30).then(|| format!("a timer is {overdue_s} s overdue")),
+        (parked > 0).then(|| format!("parked calls: {parked}. See `assizectl calls list --parked`")),
         (all > 0).then(|| {
             format!(
                 "it copies a peer's checkpoint: {} MiB are done, and {} MiB are left",
@@ -304,7 +308,7 @@ mod tests {
             "shard": 0, "executed_slot": 0, "live_keys": 0, "keys_capacity": 0, "entities": 0,
             "entities_capacity": 0, "events": 6, "applied": 3, "rejected": 2, "duplicates": 1, "stripes": 0,
             "entities_borrowed": 0, "entities_lent": 0, "copies_matched": 0, "outcomes_held": 0,
-            "timers": 0, "timers_overdue_s": 0, "events_hosted": 0
+            "timers": 0, "timers_overdue_s": 0, "calls_open": 0, "calls_parked": 0, "events_hosted": 0
         }]);
         let mut expected = json!({
             "engine": {"in_force": 0, "lowest": 6, "highest": 7},

@@ -396,6 +396,18 @@ pub const METRICS: &[Metric] = &[
         "Live keys that a shard's table of keys takes; beyond them events are answered as full",
     ),
     gauge(
+        "assize_shard_calls_open",
+        BY_SHARD,
+        Value::Shard(|shard| shard.calls_open),
+        "Calls to the outside in a shard that have not ended, and go on by themselves",
+    ),
+    gauge(
+        "assize_shard_calls_parked",
+        BY_SHARD,
+        Value::Shard(|shard| shard.calls_parked),
+        "Calls to the outside in a shard that wait for an operator",
+    ),
+    gauge(
         "assize_shard_timers",
         BY_SHARD,
         Value::Shard(|shard| shard.timers),

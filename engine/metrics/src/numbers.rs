@@ -174,6 +174,10 @@ numbers! {
         timers,
         /// For how many whole seconds the first of them has been due.
         timers_overdue_s,
+        /// Calls to the outside that go on by themselves.
+        calls_open,
+        /// Those that wait for an operator.
+        calls_parked,
         /// Entities that exist.
         entities,
         /// At so many it takes no new ones (D5).

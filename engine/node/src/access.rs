@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use assize_domain::calls::is_step;
 use assize_domain::{DomainRegistry, EntityId, TIMER_TAG};
 use assize_wire::DomainId;
 use assize_wire::event::Event;
@@ -288,6 +289,10 @@ impl Caller {
     }
 
     fn check_submit(&self, domain: DomainId, payload: &[u8], domains: &DomainRegistry) -> Result<(), Denied> {
+        // Whoever may answer a call decides whether its money has left (I8).
+        if is_step(payload, || domains.newest_of(domain)) {
+            return self.check(Right::Operate);
+        }
         let of_domain = |right: &Right| match right {
             Right::SubmitTo(name) => is_named(name.as_str(), domain, domains),
             right => right.includes(Right::Submit(domain)),

@@ -126,6 +126,8 @@ pub struct ShardGauges<'a> {
     pub timers: u64,
     /// For how long the first of them has been due.
     pub timers_overdue_ns: u64,
+    /// The calls among them.
+    pub calls: assize_shards::CallCounts,
     /// What it has on its disk.
     pub storage: assize_shards::StorageCounts,
     /// Bytes of its log of runs.
@@ -229,6 +231,7 @@ impl Core {
                 storage: shard.storage_counts(),
                 run_bytes: self.storage.shelves[seat].log.bytes_used(),
                 timers,
+                calls: shard.timers.calls(),
                 timers_overdue_ns: first_due
                     .map_or(0, |due| self.standing.time_to_come().0.saturating_sub(due.0)),
                 shard: id,

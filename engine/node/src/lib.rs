@@ -94,7 +94,7 @@ pub use notices::{
     ListEnd, ListRefused, ListWaits, LogFields, Loss, Notice, PeerNotice, RefusedPeer, RejoinNotice,
     SwitchEnd,
 };
-pub use output::{Output, StartAgain};
+pub use output::{DueCall, Output, StartAgain};
 pub use stages::StripeStages;
 pub use standing::{Greeting, Now};
 pub use start::{ControlStart, CoreConfig};

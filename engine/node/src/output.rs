@@ -6,7 +6,7 @@ use assize_shards::StateDigest;
 use assize_wal::{Operation, Quarantine, SegmentId};
 use assize_wire::manifest::ChosenList;
 use assize_wire::message::Refused;
-use assize_wire::{CoreId, Hash, LogId, LogicVersion, ShardId, Slot};
+use assize_wire::{CoreId, DomainId, EntityId, Hash, LogId, LogicVersion, ShardId, Slot};
 
 use crate::messages::CoreMessage;
 use crate::notices::{CheckpointEnd, HandOverEnd, ListEnd, ListWaits, Notice, PeerNotice, SwitchEnd};
@@ -27,6 +27,8 @@ pub enum Output {
     },
     /// A step of a walk over entities, with the number under which the shell asked.
     Scanned(u64, assize_shards::Scanned),
+    /// This replica leads, and these calls should go out. Each comes again while no step has moved it on.
+    CallsDue(Vec<DueCall>),
     /// Something for the loader or the publisher of modules.
     Module(crate::ModuleOutput),
     /// An effect on a device.
@@ -132,6 +134,15 @@ pub enum Output {
         /// What its shards' entities come to.
         digests: Vec<StateDigest>,
     },
+}
+
+/// A call to the outside.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DueCall {
+    /// Its domain.
+    pub domain: DomainId,
+    /// Its entity.
+    pub entity: EntityId,
 }
 
 /// Why a replica must be started again.

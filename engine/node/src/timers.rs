@@ -3,6 +3,8 @@
 
 use alloc::vec::Vec;
 
+use assize_domain::DomainRegistry;
+use assize_domain::calls::due_call;
 use assize_shards::{DueEvent, Shard};
 use assize_wire::canary::{self, Canary};
 use assize_wire::event::encode_event;
@@ -16,6 +18,7 @@ use crate::limits::FULL_AGAIN_NS;
 use crate::messages::{ConnectionId, ToControl};
 use crate::notices::Notice;
 use crate::outbox::Outbox;
+use crate::output::{DueCall, Output};
 use crate::standing::Standing;
 use crate::storage::Room;
 
@@ -64,7 +67,11 @@ impl Firing {
             let epoch: Epoch = admission.epoch(at);
             let elsewhere: bool = core::mem::replace(&mut self.epoch, epoch) != epoch;
             let most = FIRED_TOGETHER.min(clients.trusted_events() as usize);
-            let due: Vec<DueEvent> = shard.fire_timers((at.time_to_come(), now), most, elsewhere);
+            let mut due: Vec<DueEvent> = shard.fire_timers((at.time_to_come(), now), most, elsewhere);
+            let calls = take_calls(&mut due, &admission.domains);
+            if !calls.is_empty() {
+                out.tell(Output::CallsDue(calls));
+            }
             self.submit(NOBODY, shard.id(), &due, (admission, clients, room), at);
             more = true;
         }
@@ -141,6 +148,17 @@ impl Firing {
             out.notify(Notice::TimerStuck(trouble));
         }
     }
+}
+
+/// A call's attempt is logged only once its destination has room for it, which the shell knows (I2).
+fn take_calls(due: &mut Vec<DueEvent>, domains: &DomainRegistry) -> Vec<DueCall> {
+    let mut calls = Vec::new();
+    due.retain(|DueEvent { domain, payload }| {
+        let entity = domains.newest_of(*domain).and_then(|known| due_call(payload, known));
+        calls.extend(entity.map(|entity| DueCall { domain: *domain, entity }));
+        entity.is_none()
+    });
+    calls
 }
 
 /// A deadline must lie after its slot's time, and within a TTL of it (W1). The clock may err either way, so it gets

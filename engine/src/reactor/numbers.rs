@@ -166,6 +166,8 @@ fn of_shard(shard: &ShardGauges<'_>) -> ShardNumbers {
         outcomes_last: shard.outcomes_last.0,
         live_keys: counters.live_keys,
         timers: shard.timers,
+        calls_open: shard.calls.open,
+        calls_parked: shard.calls.parked,
         timers_overdue_s: shard.timers_overdue_ns / 1_000_000_000,
         keys_capacity: shard.keys_capacity,
         entities: counters.entities,

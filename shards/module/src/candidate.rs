@@ -51,9 +51,11 @@ impl Candidate {
         Ok(Candidate { code, description })
     }
 
-    /// Whether it has internal events, or can ask for its caller.
+    /// Whether it has internal events or calls, or can ask for its caller.
     pub(crate) fn knows_callers(&self) -> bool {
-        self.description.events.iter().any(|event| event.internal) || self.code.imports(Import::Caller)
+        self.description.events.iter().any(|event| event.internal)
+            || self.description.kinds.iter().any(|kind| kind.call.is_some())
+            || self.code.imports(Import::Caller)
     }
 
     /// The name of its domain.

@@ -58,6 +58,8 @@ impl Breaches<'_> {
                 "another partition".into(),
             ),
             (old.compact != new.compact, "a change of `compact`".into()),
+            // An open call would reach a second receiver, which does not know its key.
+            (destination(old) != destination(new), "another destination for its calls".into()),
         ] {
             if has_changed {
                 self.add(format!("`{name}` has {what}: keep the kind as it was, add a new one, and move the entities by a sweep"));
@@ -171,6 +173,10 @@ impl Breaches<'_> {
             IdType::Key(key) => format!("the key {}", in_words(key, self.old)),
         }
     }
+}
+
+fn destination(kind: &KindType) -> Option<&str> {
+    kind.call.as_ref().map(|call| call.to.as_str())
 }
 
 /// As an author writes it.
@@ -293,6 +299,9 @@ pub(crate) fn going_back(mut today: Description, earlier: &Description) -> Resul
             ));
         }
         kind.timer = known.is_some_and(|known| known.timer);
+        if let Some(known) = known {
+            kind.call.clone_from(&known.call);
+        }
         kind.sweeping =
             known.and_then(|known| known.sweeps.iter().copied().find(|number| !kind.sweeps.contains(number)));
         kind.sweeps.extend(kind.sweeping);

@@ -585,7 +585,7 @@ impl<L: Leader> Writer<'_, L> {
 
 const VERBATIM_NEEDS_UPGRADE: &str =
     "the type `Verbatim` needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
-const CALLERS_NEED_UPGRADE: &str = "a module that has internal events, or can ask for its caller, needs engine version 10: \
+const CALLERS_NEED_UPGRADE: &str = "a module that has calls or internal events, or can ask for its caller, needs engine version 10: \
     finish the cluster's upgrade with `assizectl upgrade`";
 const SWEEP_NEEDS_UPGRADE: &str =
     "a sweep needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";

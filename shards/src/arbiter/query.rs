@@ -162,6 +162,7 @@ impl Query {
             reach,
             homes: logic.homes,
             event,
+            key: event.key(),
             named: &self.named,
             now: self.now,
             caller: self.asked.by.as_caller(),

@@ -102,6 +102,7 @@ impl Reacher {
             reach,
             homes: ground.logic.homes,
             event: *task.event,
+            key: task.key,
             named: &self.named,
             now: task.time,
             caller: task.caller,

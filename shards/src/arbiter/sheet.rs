@@ -297,7 +297,7 @@ mod tests {
     fn sheet(events: &[&[u8]]) -> Sheet {
         let mut sheet = Sheet::default();
         for (index, homes) in (0..).zip(events) {
-            let step = Step::undecided(index, 0, DomainId(1), sheet.names.len() as u32);
+            let step = Step::undecided(index, 0, DomainId(1), sheet.names.len() as u32, CallerAt::default());
             sheet.steps.push(Step {
                 claimed_uses: homes.len() as u16,
                 decision: Decision::RunUnrecorded,

@@ -6,9 +6,12 @@
 //! Invariant: once the walk is over, `earliest` has every cold timer below `horizon` that is not being loaded.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 
-use assize_wire::StreamTime;
+use assize_domain::text_id::tag_of;
+use assize_wire::{DomainId, StreamTime};
 
+use super::CallCounts;
 use crate::lsm::runs::{Reading, Snapshot, Tags};
 use crate::{Name, Store};
 
@@ -23,6 +26,10 @@ pub(super) struct ColdTimers {
     horizon: Option<Due>,
     /// How many there are, as far as the first walk has come.
     pub(super) count: u64,
+    /// The calls among those.
+    pub(super) calls: CallCounts,
+    /// The domain and the top byte of the ids of calls.
+    pub(super) call_tags: Vec<(DomainId, u8)>,
     walk: Option<Walk>,
     /// Of the ids that may have timers.
     tags: Tags,
@@ -68,14 +75,25 @@ impl ColdTimers {
         self.walk.as_ref().is_none_or(|walk| !walk.is_first || hash < walk.next)
     }
 
+    pub(super) fn is_call(&self, name: Name) -> bool {
+        self.call_tags.contains(&(name.domain(), tag_of(name.id())))
+    }
+
+    /// A domain whose `due` is no pure function must not end the replica, so no count falls below zero.
+    fn add_to_counts(&mut self, (time, name): Due, timers: i64) {
+        self.count = self.count.saturating_add_signed(timers);
+        if self.is_call(name) {
+            self.calls.add(time, timers);
+        }
+    }
+
     pub(super) fn handle_evicted(&mut self, due: Due, hash: u64) {
-        self.count += u64::from(self.counts(hash));
+        self.add_to_counts(due, self.counts(hash).into());
         self.insert(due);
     }
 
     pub(super) fn handle_loaded(&mut self, due: Due, hash: u64) {
-        // A domain whose `due` is no pure function must not end the replica.
-        self.count = self.count.saturating_sub(self.counts(hash).into());
+        self.add_to_counts(due, -i64::from(self.counts(hash)));
         self.earliest.remove(&due);
     }
 
@@ -142,7 +160,7 @@ impl ColdTimers {
                 && entities.find(&name).is_none_or(|at| entities.is_loading(at))
                 && let Some(time) = due(name, state)
             {
-                self.count += u64::from(is_first);
+                self.add_to_counts((time, name), is_first.into());
                 self.insert((time, name));
             }
         }
@@ -168,9 +186,7 @@ const WALK_AHEAD_NS: u64 = 60_000_000_000;
 
 #[cfg(test)]
 mod tests {
-    use alloc::vec::Vec;
-
-    use assize_wire::{DomainId, EntityId, Slot};
+    use assize_wire::{EntityId, Slot};
 
     use super::*;
     use crate::lsm::disk::{BLOCK_BYTES, HEADER_BYTES, Place};

@@ -4,6 +4,7 @@
 //! memtable notes each record that changes, and the index asks the domain later, in steps. At a start, and after a
 //! switch of logic, it asks about every record. `cold.rs` looks after the entities that have none.
 
+mod calls;
 mod cold;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -11,14 +12,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 
+use assize_domain::calls::PARKED;
 use assize_domain::notation::entity_in_words;
-use assize_domain::{Payload, Timers};
+use assize_domain::{EntityId, Payload, Timers};
 use assize_wire::canary::{self, Canary};
 use assize_wire::{DomainId, LogicVersions, StreamTime};
 
 use crate::arbiter::{DomainCall, Purpose, Rules};
 use crate::lsm::runs::Row;
 use crate::{Name, Store};
+pub use calls::CallCounts;
 use cold::ColdTimers;
 
 /// The timers of one shard.
@@ -36,6 +39,8 @@ pub struct TimerIndex {
     /// When each pause ends, on the monotonic clock.
     pauses: BTreeSet<(u64, u32)>,
     cold: ColdTimers,
+    /// Those in `of_record`.
+    calls: CallCounts,
     /// What was in force when the pauses began.
     paused_under: Option<LogicVersions>,
     /// It has known all timers once since this start.
@@ -49,6 +54,13 @@ struct Timer {
     paused_until: u64,
     /// How often it was fired without effect.
     tries: u8,
+    is_call: bool,
+}
+
+impl Timer {
+    fn new(due: StreamTime, is_call: bool) -> Timer {
+        Timer { due, paused_until: 0, tries: 0, is_call }
+    }
 }
 
 /// Whom the index asks.
@@ -115,9 +127,11 @@ impl TimerIndex {
             self.waiting.remove(&(old.due, record));
             self.paused.remove(&(old.due, record));
             self.pauses.remove(&(old.paused_until, record));
+            self.calls.add(old.due, -i64::from(old.is_call));
         }
         let Some(timer) = timer else { return };
         self.of_record.insert(record, timer);
+        self.calls.add(timer.due, timer.is_call.into());
         if timer.paused_until == 0 {
             self.waiting.insert((timer.due, record));
         } else {
@@ -147,11 +161,12 @@ impl TimerIndex {
             let Some(record) = store.entities.take_changed().or_else(|| self.unseen.next()) else {
                 return false;
             };
-            let due =
-                store.entities.watched(record).and_then(|(name, state)| self.domains.due(rules, name, state));
+            let due = store.entities.watched(record).and_then(|(name, state)| {
+                Some((self.domains.due(rules, name, state)?, self.cold.is_call(name)))
+            });
             // While the time stays, so does the pause of a timer that was fired in vain.
-            if due != self.of_record.get(&record).map(|timer| timer.due) {
-                self.put(record, due.map(|due| Timer { due, paused_until: 0, tries: 0 }));
+            if due != self.of_record.get(&record).map(|timer| (timer.due, timer.is_call)) {
+                self.put(record, due.map(|(due, is_call)| Timer::new(due, is_call)));
             }
             store.entities.set_timed(record, due.is_some());
             store.entities.cache.timed = self.paused.len() as u32;
@@ -173,7 +188,7 @@ impl TimerIndex {
     /// Says whether a record with a timer may leave the cache, and then takes it for gone. One that was fired in vain
     /// stays, or its pause would be forgotten.
     pub(crate) fn release(&mut self, record: u32, name: Name, hash: u64) -> bool {
-        let Timer { due, paused_until, tries } = self.of_record[&record];
+        let Timer { due, paused_until, tries, .. } = self.of_record[&record];
         let may_go = paused_until == 0 && tries == 0 && !canary::armed(Canary::TimersStayCached);
         if may_go {
             self.put(record, None);
@@ -257,7 +272,19 @@ impl TimerIndex {
     #[must_use]
     pub fn summary(&self) -> (u64, Option<StreamTime>) {
         let firsts = [self.waiting.first(), self.paused.first()].into_iter().flatten().map(|(time, _)| *time);
-        (self.of_record.len() as u64 + self.cold.count, firsts.chain(self.cold.first()).min())
+        (
+            self.of_record.len() as u64 + self.cold.count,
+            firsts.chain(self.cold.first()).min().filter(|due| *due != PARKED),
+        )
+    }
+
+    /// How many of those are calls.
+    #[must_use]
+    pub fn calls(&self) -> CallCounts {
+        CallCounts {
+            open: self.calls.open + self.cold.calls.open,
+            parked: self.calls.parked + self.cold.calls.parked,
+        }
     }
 
     /// A timer that has had trouble since the last call.
@@ -283,6 +310,14 @@ impl TimerIndex {
         };
         self.has_counted |= self.domains.logic.replace(*logic).is_some() && !self.cold.is_counting();
         self.cold.begin(&tags.map(|domains| domains != 0), store);
+        let call_tags = |logic: assize_wire::LogicVersion| {
+            let calls = rules.domains.get(logic).and_then(|domain| domain.calls());
+            let is_call = move |tag: &u8| {
+                calls.and_then(|it| it.destination(EntityId(u128::from(*tag) << 120))).is_some()
+            };
+            (0..=u8::MAX).filter(is_call).map(move |tag| (logic.domain, tag))
+        };
+        self.cold.call_tags = logic.iter().flat_map(call_tags).collect();
         store.entities.watch(tags);
         self.end_pauses(logic, |record| store.entities.watched(record).map(|(name, _)| name.domain()));
     }
@@ -292,8 +327,8 @@ impl TimerIndex {
         let Some(before) = self.paused_under.replace(*logic) else { return };
         let is_mended = |record: u32| domain_of(record).is_some_and(|it| before.get(it) != logic.get(it));
         let tried = self.of_record.iter().filter(|(record, timer)| timer.tries > 0 && is_mended(**record));
-        for (record, due) in tried.map(|(record, timer)| (*record, timer.due)).collect::<Vec<_>>() {
-            self.put(record, Some(Timer { due, paused_until: 0, tries: 0 }));
+        for (record, timer) in tried.map(|(record, timer)| (*record, *timer)).collect::<Vec<_>>() {
+            self.put(record, Some(Timer::new(timer.due, timer.is_call)));
         }
     }
 
@@ -359,7 +394,10 @@ mod tests {
             index.end_pauses(&logic, domain_of);
         }
         for record in [1, 2] {
-            index.put(record, Some(Timer { due: StreamTime(5), paused_until: PAUSE_NS_MAX, tries: 14 }));
+            index.put(
+                record,
+                Some(Timer { paused_until: PAUSE_NS_MAX, tries: 14, ..Timer::new(StreamTime(5), false) }),
+            );
         }
         index.end_pauses(&logic, domain_of);
         assert_eq!(index.wait_ns(StreamTime(9), 0), PAUSE_NS_MAX);

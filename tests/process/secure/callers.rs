@@ -121,6 +121,40 @@ impl Shop {
     }
 }
 
+#[test]
+fn i8_only_an_operator_takes_a_step_of_a_call() {
+    let authority = Authority::new();
+    authority.grant("teller", &["submit *", "read", "sources"]);
+    authority.grant("keeper", &["operate"]);
+    let site = Site::new(Settings::small());
+    site.application.set(Some("payouts"));
+    site.format(&["--warden-capacity", "4Ki", "--entity-capacity", "4Ki"]);
+    authority.secure(&site);
+    let engine = site.start();
+    let post = |who: &str, event: &Value| {
+        authority.ask(
+            &engine,
+            who,
+            "POST /v1/events",
+            &json!({"domain": "payouts", "event": event}).to_string(),
+        )
+    };
+    assert_eq!(post("teller", &json!({"notify": {"notice": 1, "text": "a"}})).status, 200);
+    let step = json!({"call": {"entity": "notice:1", "step": "answer", "answer": "ok"}});
+    for event in [&step, &json!({"timer": {"entity": "notice:1", "event": step}})] {
+        let denied = post("teller", event);
+        assert!(denied.status == 403 && denied.body.contains("`operate`"), "{}", denied.body);
+    }
+    assert_eq!(authority.ask(&engine, "teller", "POST /v1/calls/resume", "{}").status, 403);
+    // The engine itself needs no entry in the list to postpone it.
+    let state =
+        || authority.ask(&engine, "teller", "GET /v1/entities/payouts/notice:1", "").json()["state"].take();
+    let first = state();
+    assert!(wait_until(DEADLINE, || (state() != first).then_some(())).is_some());
+    assert_eq!(post("keeper", &step).json()["status"], "applied");
+    engine.stop();
+}
+
 /// One event in both forms.
 struct Sent {
     bytes: NewEvent,

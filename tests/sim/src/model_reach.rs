@@ -62,6 +62,7 @@ impl Model {
             reach,
             homes: Homes::NONE,
             event,
+            key: event.key(),
             named,
             now: StreamTime(0),
             caller: Default::default(),

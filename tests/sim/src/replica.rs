@@ -525,6 +525,7 @@ impl Replica {
                     self.give_slots();
                 }
                 // Nobody measures here, or reads outcomes from outside.
+                Output::CallsDue(calls) => unreachable!("no simulated domain has calls: {calls:?}"),
                 Output::Measure | Output::GiveUpOutcomes => {}
                 Output::Listen => self.listening[core] = true,
                 Output::Serving => self.serving[core] = true,

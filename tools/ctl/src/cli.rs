@@ -11,6 +11,7 @@ use clap_complete::Shell;
 
 use crate::backup::slot;
 use crate::exit;
+pub use crate::remote::calls::CallsCommand;
 pub use crate::remote::members::MembersCommand;
 
 /// Queries and operates a running cluster, and inspects a stopped replica.
@@ -49,6 +50,8 @@ pub enum Command {
     Upgrade(UpgradeCommand),
     /// Have every replica delete the files that hold the events so far. It takes at least one TTL
     Purge(Where),
+    /// Lists the calls to the outside, decides about parked ones, or lets those of a restored cluster leave
+    Calls(CallsCommand),
     /// Show or change the members and the parameters of a running cluster
     Members(MembersCommand),
     /// Format the disk of a new member, on its machine

@@ -301,6 +301,12 @@ pub struct ShardStatus {
     pub timers: u64,
     /// For how many seconds the first of them has been due.
     pub timers_overdue_s: u64,
+    /// Calls to the outside that have not ended, and go on by themselves.
+    #[serde(default)]
+    pub calls_open: u64,
+    /// Those that wait for an operator.
+    #[serde(default)]
+    pub calls_parked: u64,
 }
 
 /// One domain, over all shards.

@@ -29,7 +29,7 @@ use assize_wal::{LogIdentity, OutcomeIndex, RecordLocation, SegmentId, SegmentRe
 use assize_wire::limits::RESTORE_GAP_SLOTS_MIN;
 use assize_wire::published_stripe::PublishedStripe;
 use assize_wire::routing::Routing;
-use assize_wire::{DomainId, EntityId, Incarnation, LogId, ShardId, Slot, StreamTime};
+use assize_wire::{Incarnation, LogId, ShardId, Slot, StreamTime};
 
 use super::filter::{Filter, Shown};
 use super::merge::{Merge, Merged, Step};

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use assize_gate::crew;
 use assize_metrics::Board;
 use assize_node::Fresh;
-use assize_wire::{DomainId, EntityId, Slot};
+use assize_wire::Slot;
 use tokio::sync::{Semaphore, oneshot};
 
 use super::archive::{Archive, Batch, OutcomesStart};

@@ -44,10 +44,10 @@ use tokio::sync::OwnedSemaphorePermit;
 pub use archive::OutcomesStart;
 pub use keeper::{Outcomes, Tap};
 
+use crate::Problem;
 use crate::after::{After, NoPosition};
 use crate::guard::{Acting, deny};
 use crate::notation::{domain_of, entity_of};
-use crate::{Faces, Problem};
 use filter::{Filter, Followed};
 use keeper::{Begin, Wanted};
 use outcome_line::Form;

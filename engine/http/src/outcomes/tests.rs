@@ -82,8 +82,8 @@ fn merged(chunks: &Chunks, mut after: After, through: u64, batch: usize) -> Vec<
                     merge.supply(shard, chunk.map(|(.., chunk)| chunk)).expect("it is a chunk");
                 }
                 Step::Stripe(found) => found
-                    .outcomes(after, |_, position, _, _, _| {
-                        all.push(place(position));
+                    .outcomes(after, super::filter::Filter::default().begin_stripe(&domains()), |merged| {
+                        all.push(place(merged.position));
                         all.len() < begun + batch
                     })
                     .expect("they are outcomes"),

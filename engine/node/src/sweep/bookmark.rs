@@ -108,7 +108,7 @@ impl SourceNames {
 }
 
 /// Empty if there is no such source.
-async fn state(cluster: &mut impl Cluster, name: &str, shards: u16) -> Result<Vec<u8>, Halt> {
+pub(super) async fn state(cluster: &mut impl Cluster, name: &str, shards: u16) -> Result<Vec<u8>, Halt> {
     let id = SourceId::of(name);
     let sources = cluster.scan(id.shard(shards), ENGINE, 0).await?.entities;
     let source = sources.into_iter().find(|(source, _)| source.0 == u128::from(id.0));

@@ -7,11 +7,13 @@
 //! | `walk.rs` | the order of the entities, and one step through them |
 //! | `bookmark.rs` | how far a job is, and where the log keeps that |
 //! | `sender.rs` | the events of one ordered source |
+//! | `held_calls.rs` | the source that lets the calls of a restored cluster leave |
 //! | `misfits.rs` | the search for an entity that does not fit a new index |
 //!
 //! The functions are `async` only so that the simulator can run them between its other events.
 
 mod bookmark;
+mod held_calls;
 mod job;
 mod misfits;
 mod sender;
@@ -32,6 +34,7 @@ use assize_wire::{DomainId, EngineVersion, EntityId, LogicVersion, ShardId};
 use crate::agreed::Agreed;
 pub use bookmark::Bookmark;
 use bookmark::SourceNames;
+pub use held_calls::{are_calls_held, resume_calls};
 pub use job::Job;
 use job::Task;
 pub use misfits::{MisfitSearch, Searched};

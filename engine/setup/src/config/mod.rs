@@ -15,6 +15,7 @@
 //! | `tls.rs` | certificates, and who may connect without one |
 //! | `cluster.rs`, `own_entry.rs` | what an empty replica founds, and one file for all replicas |
 //! | `backup.rs` | continuous backups |
+//! | `calls.rs` | where the calls of rules go |
 //! | `kafka.rs` | topics to read and to write |
 //! | `memory.rs` | how much of the state lies in memory |
 //! | `http.rs` | bounds of the HTTP server |
@@ -23,6 +24,7 @@
 
 mod address;
 mod backup;
+mod calls;
 mod cluster;
 mod error;
 mod federation;
@@ -40,6 +42,7 @@ mod validate;
 pub use address::{Address, AddressError};
 pub use assize_node::agreed::{Agreed, AgreedError, DomainVersion, default_copies};
 pub use backup::BackupSection;
+pub use calls::Destination;
 pub use cluster::ClusterSection;
 pub use error::{ConfigError, Source};
 pub use federation::{FederationSection, Peer, SecretError, Transport, create_secret, read_secret};
@@ -108,6 +111,7 @@ impl ConfigFile {
         let file = ConfigFile { config, source };
         file.config.cluster.iter().try_for_each(|cluster| cluster.format_args(&file).map(drop))?;
         file.config.backup.iter().try_for_each(|backup| backup.check(&file.source))?;
+        file.config.calls.iter().try_for_each(|(name, destination)| destination.check(name, &file.source))?;
         Ok(file)
     }
 
@@ -185,6 +189,9 @@ pub struct Config {
     pub cluster: Option<ClusterSection>,
     /// Continuous backups.
     pub backup: Option<BackupSection>,
+    /// Where the calls of rules go, by the names that those use.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub calls: BTreeMap<String, Destination>,
     /// Events that end as `fault` without being evaluated.
     pub faults: Option<Faults>,
 }
@@ -236,6 +243,7 @@ impl Default for Config {
             kafka: None,
             cluster: None,
             backup: None,
+            calls: BTreeMap::new(),
             faults: None,
         }
     }

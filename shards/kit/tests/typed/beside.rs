@@ -79,6 +79,7 @@ fn pages_of_first_trip(truck: &str) -> BTreeSet<EntityId> {
         reach: domain.reach().unwrap(),
         homes: domains.homes(LogicVersion { domain: domain.id(), version: 1 }),
         event,
+        key: event.key(),
         named: named.as_slice(),
         now: StreamTime(1),
         engine: EngineVersion::V9,

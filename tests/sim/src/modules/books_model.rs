@@ -67,6 +67,7 @@ impl InForce {
             reach,
             homes: self.domains.homes(self.logic),
             event: *event,
+            key: event.key(),
             named: named.as_slice(),
             now: StreamTime(0),
             caller: Default::default(),

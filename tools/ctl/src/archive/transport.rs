@@ -17,7 +17,6 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 use ureq::http::{HeaderValue, Method, Request, header};
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, SendBody};
 
 #[derive(Clone, Debug)]
@@ -29,14 +28,11 @@ pub(super) struct Transport {
 }
 
 impl Transport {
-    /// It trusts the system's authorities, or those of `SSL_CERT_FILE`.
     pub(super) fn new() -> Transport {
-        let roots = rustls_native_certs::load_native_certs().certs;
-        let tls = TlsConfig::builder()
-            .root_certs(RootCerts::from(roots.iter().map(|root| Certificate::from_der(root).to_owned())))
-            .unversioned_rustls_crypto_provider(assize_tls::provider());
-        let config =
-            Agent::config_builder().tls_config(tls.build()).http_status_as_error(false).max_redirects(0);
+        let config = Agent::config_builder()
+            .tls_config(assize_tools::web::system_tls())
+            .http_status_as_error(false)
+            .max_redirects(0);
         let config = config
             .timeout_connect(Some(Duration::from_secs(5)))
             .timeout_global(Some(Duration::from_secs(60)));

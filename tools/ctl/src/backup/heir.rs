@@ -52,7 +52,7 @@ impl Origin {
             &self.manifest.0,
         ];
         let [a, b, c, d, e, f, g, h, ..] = Hash::of(&of.concat()).0;
-        ClusterId(u128::from(high) << 64 | u128::from(u64::from_le_bytes([a, b, c, d, e, f, g, h])))
+        ClusterId::restored(u128::from(high) << 64 | u128::from(u64::from_le_bytes([a, b, c, d, e, f, g, h])))
     }
 }
 
@@ -75,6 +75,7 @@ mod tests {
     fn a_new_clusters_id_is_that_of_one_slot_of_one_cluster() {
         let id = ORIGIN.new_cluster(7, 5_000, ORIGIN.slot);
         assert!(ORIGIN.is_of(id));
+        assert!(id.is_restored() && !ORIGIN.cluster.is_restored(), "I9");
         assert!(!Origin { slot: Slot(950), ..ORIGIN }.is_of(id));
         assert!(!Origin { cluster: ClusterId(2), ..ORIGIN }.is_of(id));
         assert!(!Origin { manifest: Hash([4; 32]), ..ORIGIN }.is_of(id));

@@ -219,7 +219,7 @@ fn row(entity: &EntityAnswer, columns: &[String]) -> String {
 }
 
 /// People get the id that the state has in place of its hash.
-fn called(entity: &str, state: &Value) -> String {
+pub(super) fn called(entity: &str, state: &Value) -> String {
     match entity.split_once(":~").zip(state["id"].as_str()) {
         Some(((kind, _), id)) if !kind.contains(':') => format!("{kind}:{id}"),
         _ => entity.to_owned(),

@@ -20,6 +20,7 @@
 
 mod alarms;
 mod archive;
+pub(crate) mod calls;
 mod divergence;
 mod entity;
 mod latency;

@@ -13,7 +13,7 @@ use crate::print::{on_one_line, utc};
 use crate::stopped::entity;
 
 pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> String {
-    let Replayed { position: Position { slot, shard, index }, time, key, event, run, head } = old;
+    let Replayed { position: Position { slot, shard, index }, time, key, event, run, head, .. } = old;
     let within = if head.is_some() { ", in a transaction" } else { "" };
     let mut json = entity::event(event, &rules.domains);
     if let Some(name) = json.pointer_mut("/timer/entity")

@@ -139,7 +139,7 @@ fn run(
     let mut read =
         |id: EntityId| states.state(agreed, domain, id).map_err(|error| failure = Some(error)).ok()?;
     let tried = rules.run(
-        Sent { event, by: Default::default(), now },
+        Sent { event, key: event.key(), by: Default::default(), now },
         &Past::before(std::iter::empty(), &mut read),
         scratch,
     );

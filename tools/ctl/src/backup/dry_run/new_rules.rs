@@ -61,6 +61,8 @@ impl Tried<'_> {
 #[derive(Clone, Copy)]
 pub(super) struct Sent<'a> {
     pub(super) event: Event<'a>,
+    /// Its own, or that of its transaction.
+    pub(super) key: assize_wire::EventKey,
     pub(super) by: Submitter,
     pub(super) now: StreamTime,
 }
@@ -104,7 +106,7 @@ impl NewRules {
     }
 
     pub(super) fn run<'s>(&self, sent: Sent<'_>, past: &Past<'_>, scratch: &'s mut Scratch) -> Tried<'s> {
-        let Sent { event, by, now } = sent;
+        let Sent { event, key, by, now } = sent;
         let domain = self.domain();
         scratch.runs.clear();
         scratch.named.clear();
@@ -117,6 +119,7 @@ impl NewRules {
                 reach,
                 homes: self.domains.homes(self.new),
                 event,
+                key,
                 named: named.as_slice(),
                 now,
                 caller: by.as_caller(),
@@ -140,7 +143,7 @@ impl Scratch {
     fn run_on_cells(
         &mut self,
         domain: &dyn Domain,
-        Sent { event, by, now }: Sent<'_>,
+        Sent { event, by, now, .. }: Sent<'_>,
         past: &Past<'_>,
     ) -> RunAt {
         let Scratch { named, state, before, cells, response, runs, fault, .. } = self;

@@ -92,7 +92,7 @@ impl<'m> DryRun<'m> {
             for old in members {
                 if let Some(kind) = kind_of(old.event, rules) {
                     past.has_room = old.run.ended != (Status::Rejected, EngineReason::NoRoom.number());
-                    let sent = Sent { event: old.event, by: old.by, now: old.time };
+                    let sent = Sent { event: old.event, key: old.key, by: old.by, now: old.time };
                     let mut new = rules.run(sent, &past, &mut self.scratch);
                     let had_fuel = fuel <= FUEL_MAX.into();
                     fuel += new.fuel;

@@ -1,0 +1,95 @@
+//! The thread that makes the calls of rules while this replica leads (I1 to I9). It keeps nothing that must survive it:
+//! whatever it drops, the call's timer brings again.
+//!
+//! | file | is |
+//! |---|---|
+//! | `caller.rs` | the way of one call: its attempt, its request and its report |
+//! | `receiver.rs` | HTTP to one destination |
+//! | `secrets.rs` | its headers and signatures |
+//! | `backlog.rs` | by how long calls are postponed |
+//! | `troubles.rs` | alarms |
+
+mod backlog;
+mod caller;
+mod receiver;
+mod secrets;
+mod troubles;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+
+use assize_gate::crew;
+use assize_http::{Bulletin, Gateway};
+use assize_node::DueCall;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+use crate::boot::Replica;
+use crate::config::{Config, ConfigError, ConfigFile, Destination};
+use crate::sweeper::Sweeps;
+use caller::Caller;
+use secrets::Secrets;
+
+/// Takes the calls that are due. Dropping it ends the thread.
+pub(crate) struct Calls {
+    destinations: BTreeMap<String, Destination>,
+    sweeps: Sweeps,
+    /// Most replicas never have a call, so the thread starts with the first one.
+    due: Option<UnboundedSender<Vec<DueCall>>>,
+}
+
+impl Calls {
+    pub(crate) fn new(config: &Config, sweeps: Sweeps) -> Calls {
+        Calls { destinations: config.calls.clone(), sweeps, due: None }
+    }
+
+    pub(crate) fn handle_due(&mut self, due: Vec<DueCall>, replica: &Replica, bulletin: &Arc<Bulletin>) {
+        if self.due.is_none() {
+            let failed =
+                |error: &io::Error| tracing::error!(code = %"calls-wait", "calls wait for a thread: {error}");
+            self.due = self.start(replica, bulletin).inspect_err(failed).ok();
+        }
+        if let Some(thread) = &self.due {
+            drop(thread.send(due));
+        }
+    }
+
+    fn start(
+        &self,
+        replica: &Replica,
+        bulletin: &Arc<Bulletin>,
+    ) -> io::Result<UnboundedSender<Vec<DueCall>>> {
+        let requests: usize = self.destinations.values().map(|it| usize::from(it.at_once)).sum();
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_time().thread_name("call").max_blocking_threads(requests + 1).build()?;
+        let gate = Arc::clone(&replica.gate);
+        let gateway =
+            Gateway::new(replica.agreed.cluster, Arc::clone(bulletin), Arc::clone(&gate), STEPS_MAX);
+        let caller =
+            Caller::new(&self.destinations, gate, gateway.clone(), self.sweeps.clone(), Arc::clone(bulletin));
+        let (sender, due) = unbounded_channel();
+        crew::spawn("caller", move || {
+            runtime.block_on(Arc::new(caller).run(due));
+            // A request that is under way ends by its timeout. The next leader repeats it.
+            runtime.shutdown_background();
+            gateway.close();
+        })?;
+        Ok(sender)
+    }
+}
+
+/// Reads the files of each destination once, so that a mistake in them stops the start, and not the first call.
+pub(crate) fn check_secrets(file: &ConfigFile) -> Result<(), ConfigError> {
+    file.config.calls.iter().try_for_each(|(name, destination)| {
+        Secrets::read(destination).map(drop).map_err(|unusable| {
+            file.source.refuse(
+                &format!("calls.{name}.{}", unusable.key),
+                unusable.found,
+                unusable.accepted.to_owned(),
+            )
+        })
+    })
+}
+
+/// Steps that wait for the log. A call whose step finds no room comes again.
+const STEPS_MAX: usize = 1 << 18;
