@@ -66,6 +66,7 @@ pub(crate) const ACCEPTED: &[Accepted] = &[
     accept("shards/src/lsm/beyond_memory.allium", ENTITY_UNUSED, BY_TRIGGER),
     accept("engine/node/src/repair/healing.allium", ENTITY_UNUSED, BY_TRIGGER),
     accept("shards/src/timers/timers.allium", ENTITY_UNUSED, BY_TRIGGER),
+    accept("shards/typed/src/calls/calls.allium", ENTITY_UNUSED, BY_TRIGGER),
     accept("shards/src/warden/warden.allium", NO_SOURCE, OUTSIDE),
     accept("shards/src/warden/warden.allium", ENTITY_UNUSED, BY_TRIGGER),
     accept("shards/src/warden/warden.allium", UNREACHABLE, FIRST_STATUS),

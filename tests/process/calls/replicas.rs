@@ -57,8 +57,9 @@ fn await_status(engine: &Engine, words: &str) {
 fn await_counts(engine: &Engine, open: u64, parked: u64) {
     ask_until(engine, "/v1/status", |status| {
         let status = status.json();
-        let sum =
-            |of: &str| status["shards"].as_array().unwrap().iter().map(|it| it[of].as_u64().unwrap()).sum();
+        let sum = |of: &str| {
+            status["shards"].as_array().unwrap().iter().map(|it| it[of].as_u64().unwrap()).sum::<u64>()
+        };
         [open, parked] == [sum("calls_open"), sum("calls_parked")]
     });
 }

@@ -271,7 +271,7 @@ fn s34_each_right_to_read_holds_on_each_way_in() {
     assert!(shop.get("other", "/v1/entities/tally").body.contains("other lacks the right `read tally`"));
     let mut client = shop.client("other");
     client.enqueue_reads([(INVENTORY, item_of(1)), (TALLY, counter(1))]);
-    let refused = wait_until("the read is refused", DEADLINE, || client.poll(DEADLINE / 100).err());
+    let refused = wait_until(DEADLINE, || client.poll(DEADLINE / 100).err()).expect("the read is refused");
     assert!(refused.to_string().contains("`read tally`"), "{refused}");
     shop.engine.stop();
 }
@@ -323,10 +323,10 @@ fn s35_timers_and_sweeps_send_internal_events() {
     for (number, amount) in [(1, DOOMED), (2, 3), (3, 4)] {
         assert_eq!(shop.post("author", "/v1/events", &of_tally("add", number, amount).json).status, 200);
     }
-    wait_until("the timer has dropped its counter", DEADLINE, || is_gone(1).then_some(()));
+    wait_until(DEADLINE, || is_gone(1).then_some(())).expect("the timer has dropped its counter");
     tally.description["kinds"][0]["sweeps"] = json!([2]);
     shop.publish(&tally);
-    wait_until("the sweep has dropped the odd total", DEADLINE, || is_gone(2).then_some(()));
+    wait_until(DEADLINE, || is_gone(2).then_some(())).expect("the sweep has dropped the odd total");
     assert!(!is_gone(3));
     shop.engine.stop();
 }
