@@ -1,4 +1,4 @@
-// Rules with calls. `bench/applications/src/payouts.rs` has the same in Rust.
+// Rules with calls. `bench/applications/src/payouts.rs` has nearly the same in Rust.
 import { call, domain, t } from "@assize/rules";
 
 const account = t.id("account");
@@ -45,6 +45,9 @@ export default app.rules(
     },
     {
         answers: {
+            notice(tx, _, result) {
+                tx.require("ok" in result, "frozen");
+            },
             payout(tx, { body, keep }, result) {
                 const { frozen } = tx.update(keep.account, (it) => {
                     if ("ok" in result) {

@@ -1,4 +1,4 @@
-//! A domain with calls: a payout debits an account, and its answer is stored. `tests/typescript/calls.ts` is its twin.
+//! A domain with calls: a payout debits an account, and its answer is stored.
 #![allow(missing_docs, reason = "it is written as a user's domain")]
 
 use assize_typed::calls::{Answer, Progress};

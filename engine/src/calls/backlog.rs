@@ -1,4 +1,4 @@
-//! By how long calls are postponed. Each gets a time of its own, so that a long backlog is not postponed again and again.
+//! By how long calls are postponed. Each gets a time of its own, so that it is not postponed again and again.
 
 use std::time::{Duration, Instant};
 
@@ -28,7 +28,7 @@ impl Backlog {
         Backlog { least: Duration::from_secs(2), distance: Duration::from_millis(1), at_once: 1, end: None }
     }
 
-    /// A call has had its turn for so long. Postponed ones come back at twice the rate of turns, so that none stays free.
+    /// A turn has lasted so long. Postponed calls come back at twice the rate of turns, so that none stays free.
     pub(super) fn note_turn(&mut self, lasted: Duration) {
         self.distance = (self.distance * 15 + lasted / (2 * self.at_once)) / 16;
     }

@@ -15,7 +15,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::timeout;
 
 use super::backlog::Backlog;
-use super::receiver::Receiver;
+use super::receiver::{Ended, Receiver};
 use super::troubles::Troubles;
 use crate::config::Destination;
 use crate::sweeper::Sweeps;
@@ -77,7 +77,7 @@ impl Caller {
                 Err(_) => Vec::new(),
             };
             let notes = &mut *locked(&self.notes);
-            notes.troubles.look(self.sweeps.leads());
+            notes.troubles.look(|| self.sweeps.leads());
             if notes.is_held && !self.sweeps.are_calls_held() {
                 notes.is_held = false;
                 notes.troubles.end(HELD);
@@ -146,7 +146,18 @@ impl Caller {
 
     async fn send(&self, domain: DomainId, queue: &Queue, request: Request, turn: Turn<'_>, began: Instant) {
         let receiver = Arc::clone(&queue.receiver);
-        let sending = tokio::task::spawn_blocking(move || (receiver.send(&request), request));
+        let sending = tokio::task::spawn_blocking(move || {
+            // By now the log may have given up on this attempt, and an operator may have settled the call.
+            let is_late = began.elapsed() > receiver.timeout();
+            (
+                if is_late {
+                    Ended::Unsent("the log was too slow".to_owned())
+                } else {
+                    receiver.send(&request)
+                },
+                request,
+            )
+        });
         let Ok((ended, request)) = sending.await else { return };
         drop(turn);
         locked(&queue.backlog).note_turn(began.elapsed());

@@ -46,8 +46,8 @@ impl Troubles {
     }
 
     /// Ends the alarms whose calls are gone, or are another leader's.
-    pub(super) fn look(&mut self, leads: bool) {
-        let is_over = |_: &String, last: &mut Instant| !leads || last.elapsed() > CALLS_RETURN_WITHIN;
+    pub(super) fn look(&mut self, leads: impl Fn() -> bool) {
+        let is_over = |_: &String, last: &mut Instant| !leads() || last.elapsed() > CALLS_RETURN_WITHIN;
         for (subject, _) in self.raised.extract_if(.., is_over) {
             self.failing.remove(&subject);
             self.bulletin.over(about(&subject));

@@ -386,7 +386,9 @@ fn s36_a_start_a_dry_run_and_an_undo_see_the_recorded_caller() {
     let tried =
         assize().current_dir(&folder).args(["publish", "same.wasm", "--try", "backups"]).output().unwrap();
     assert!(tried.status.success(), "{}", text(&tried));
-    fs::write(folder.path().join("undone.ndjson"), json!({"key": "first"}).to_string()).unwrap();
+    let mut undone = of_tally("custom", 1, 0).json;
+    undone["key"] = "first".into();
+    fs::write(folder.path().join("undone.ndjson"), undone.to_string()).unwrap();
     fs::remove_dir_all(site.data()).unwrap();
     ctl("restore backups --without undone.ndjson --replica 0", &site.data());
     let engine = site.start();

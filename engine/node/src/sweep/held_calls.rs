@@ -1,4 +1,4 @@
-//! A restored cluster holds all calls until an operator resumes them (I9). An ordered source says that this has happened.
+//! A restored cluster holds all calls until an operator resumes them (I9). An ordered source records that.
 //! It is named after the cluster's id, so a restore of that cluster holds them again.
 
 use alloc::format;

@@ -66,8 +66,8 @@ pub trait Cluster {
     /// run them by then.
     fn submit(&mut self, events: &[Vec<u8>]) -> impl Future<Output = Result<Vec<Answer>, Halt>>;
 
-    /// The next [`Cluster::submit`] will begin with these events, and they may run from now on. A later call has the same
-    /// ones first.
+    /// The next [`Cluster::submit`] will begin with these events, and they may run from now on. A later call has
+    /// the same ones first.
     fn send_ahead(&mut self, _: &[Vec<u8>]) -> impl Future<Output = Result<(), Halt>> {
         async { Ok(()) }
     }
@@ -201,7 +201,7 @@ impl Sweep {
         self.swept
     }
 
-    /// Each later batch ends with the step that brings it to so many events. No choice changes which events are applied.
+    /// Each later batch ends with the step that brings it to so many events. That changes no event.
     pub fn set_batch_events(&mut self, events: usize) {
         self.batch_events = events;
     }

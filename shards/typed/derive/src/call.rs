@@ -31,9 +31,9 @@ pub(crate) fn declared(call: &ParseNestedMeta<'_>) -> Result<Tokens> {
     let answers = answer.is_some();
     let hook = answer.map_or(quote!(::core::option::Option::None), |function| {
         quote_spanned! {function.span()=>
-            ::core::option::Option::Some(|tx, call| {
+            ::core::option::Option::Some(&::assize_typed::derived::Hook(|tx, call| {
                 ::assize_typed::derived::answer::<Self, _, _>(#function, |call| &call.progress, tx, call)
-            })
+            }))
         }
     });
     Ok(quote! {

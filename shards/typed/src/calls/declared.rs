@@ -4,23 +4,18 @@ use super::{Answer, Progress};
 use crate::data::Reader;
 use crate::describe::type_of;
 use crate::description::{Field, KindType, Type};
-use crate::entity::MISFIT;
+use crate::entity::{Kind, MISFIT};
 use crate::shape::Shape;
 use crate::{Data, Entity, Id, Result, Tx};
 
-/// What makes a kind a call.
-#[derive(Clone, Copy, Debug)]
-pub struct Called {
-    /// The name of its destination.
-    pub to: &'static str,
-    /// What follows the destination's URL.
-    pub path: &'static str,
-    /// Its hook may use any entity in the partitions of the call and of the ids in `keep`.
-    pub reaches: bool,
-    /// Whether it has a hook.
-    pub answers: bool,
-    /// [`answer`] with that hook. A module's kinds have none.
-    pub hook: Option<fn(&mut Tx<'_>, &[u8]) -> u16>,
+/// [`answer`] with an author's hook.
+pub struct Hook(pub fn(&mut Tx<'_>, &[u8]) -> u16);
+
+impl Hook {
+    /// That of a kind whose rules are in Rust.
+    pub(crate) fn of(kind: &Kind) -> Option<&'static Hook> {
+        kind.stored().call?.hook?.downcast_ref()
+    }
 }
 
 /// Calls a hook with the id and the fields of an answered call. Returns the reason of its rejection, or 0.
@@ -39,7 +34,7 @@ pub fn answer<T: Entity, Reply: Data, R>(
 }
 
 /// Says why a kind cannot be a call, if it is declared as one.
-pub(crate) fn check(kind: &KindType) -> core::result::Result<(), &'static str> {
+pub(crate) fn check_call(kind: &KindType) -> core::result::Result<(), &'static str> {
     let Some(call) = &kind.call else { return Ok(()) };
     if !assize_domain::modules::is_name(&call.to) || call.to.len() > 64 {
         return Err("`to` names a section of the replicas' configuration, and is no URL: \

@@ -10,7 +10,7 @@ use assize_wire::Hash;
 use super::progress::{Phase, Record};
 use super::step::{CallEvent, Step, call_kind};
 use super::stored::{Shapes, StoredCall, write_progress};
-use crate::described::id_bytes;
+use crate::described::record::id_bytes;
 use crate::domain::Rules;
 use crate::entity::{Kind, MISFIT, split_state};
 use crate::envelope::{TIMER, Wrapped, inspect, own_event};
@@ -18,16 +18,19 @@ use crate::reach::indexes;
 use crate::reason::OwnReason;
 use crate::{List, Time, Typed, Uuid};
 
-impl<L: Rules> Typed<L> {
+/// The calls of one version.
+pub(crate) struct CallsOf<'a, L>(pub(crate) &'a Typed<L>);
+
+impl<L: Rules> CallsOf<'_, L> {
     /// When a call should go out, or have its hook run.
     pub(crate) fn due_of_call(&self, entity: EntityId, state: &[u8]) -> Option<StreamTime> {
-        let record = StoredCall::of(call_kind(&self.called, entity)?, entity, state)?.record?;
+        let record = StoredCall::of(call_kind(&self.0.called, entity)?, entity, state)?.record?;
         Some(if record.phase == Phase::Parked { PARKED } else { StreamTime(record.due.0) })
     }
 
     /// The event that runs its hook. Until it is answered, only the start of a step, which the leader completes.
     pub(crate) fn event_of_call(&self, entity: EntityId, state: &[u8]) -> Option<Payload> {
-        let call = StoredCall::of(call_kind(&self.called, entity)?, entity, state)?;
+        let call = StoredCall::of(call_kind(&self.0.called, entity)?, entity, state)?;
         if call.record?.phase != Phase::Answered {
             return Some(own_event(assize_domain::calls::CALL_TAG, entity));
         }
@@ -38,11 +41,11 @@ impl<L: Rules> Typed<L> {
 
     /// What a step may do. None for any other event.
     pub(crate) fn scope_of_step(&self, bytes: &[u8]) -> Option<Scope> {
-        let event = CallEvent::parse(&self.called, bytes)?;
+        let event = CallEvent::parse(&self.0.called, bytes)?;
         Some(match event.step {
             Step::Finish { .. } => self.scope_of_hook(event.kind),
             _ => Scope {
-                changed_bytes: CHANGE_BYTES + event.kind.state_bytes(self.version),
+                changed_bytes: CHANGE_BYTES + event.kind.state_bytes(self.0.version),
                 ..Scope::default()
             },
         })
@@ -53,11 +56,11 @@ impl<L: Rules> Typed<L> {
         let reaches = kind.stored().call.is_some_and(|call| call.reaches);
         let keep = Shapes::of(kind).expect("it was checked").keep;
         let mut follows = reaches;
-        let mut state_bytes = kind.state_bytes(self.version);
-        keep.each_kind(self.version, &mut |named| {
-            for kept in self.kinds_in_use.iter().filter(|kept| kept.number == named.number) {
-                follows |= indexes(kept).any(|index| index.since <= self.version);
-                state_bytes = state_bytes.max(kept.state_bytes(self.version));
+        let mut state_bytes = kind.state_bytes(self.0.version);
+        keep.each_kind(self.0.version, &mut |named| {
+            for kept in self.0.kinds_in_use.iter().filter(|kept| kept.number == named.number) {
+                follows |= indexes(kept).any(|index| index.since <= self.0.version);
+                state_bytes = state_bytes.max(kept.state_bytes(self.0.version));
             }
         });
         let named = (1 + keep.extent().ids) * (CHANGE_BYTES + state_bytes);
@@ -71,10 +74,10 @@ impl<L: Rules> Typed<L> {
         let Wrapped::Event(timer, bytes) = Wrapped::of(payload) else {
             unreachable!("a read runs elsewhere")
         };
-        if let Some(event) = CallEvent::parse(&self.called, bytes) {
+        if let Some(event) = CallEvent::parse(&self.0.called, bytes) {
             return self.advance(&event, now, view).unwrap_or(Verdict::Rejected(OwnReason::NotDue.number()));
         }
-        match L::run_reaching(self, timer, bytes, now, view) {
+        match L::run_reaching(self.0, timer, bytes, now, view) {
             Verdict::Applied => self.settle_calls(payload, now, view),
             rejected => rejected,
         }
@@ -115,7 +118,7 @@ impl<L: Rules> Typed<L> {
         }
         let (_, fields) = split_state(entity, state).expect(MISFIT);
         let call = [&id_bytes(kind, entity, state)[..], fields].concat();
-        match L::run_answer(self, kind, &call, now, view) {
+        match L::run_answer(self.0, kind, &call, now, view) {
             Verdict::Applied => self.open_calls(&key.0.to_le_bytes(), Some(entity), now, view),
             rejected => rejected,
         }
@@ -132,10 +135,10 @@ impl<L: Rules> Typed<L> {
         self.open_calls(timed.as_deref().unwrap_or(&view.origin().0.to_le_bytes()), None, now, view)
     }
 
-    /// Gives each call that the rules have written its key. It rejects the event if they have touched one that was sent.
+    /// Gives each call that the rules have written its key. It rejects the event if they touched a sent one.
     fn open_calls(&self, origin: &[u8], finished: Option<EntityId>, now: Time, view: View<'_>) -> Verdict {
-        for entity in view.changed(|entity| call_kind(&self.called, entity).is_some()) {
-            let kind = call_kind(&self.called, entity).expect("it was found so");
+        for entity in view.changed(|entity| call_kind(&self.0.called, entity).is_some()) {
+            let kind = call_kind(&self.0.called, entity).expect("it was found so");
             let before = view.before(entity).filter(|_| finished != Some(entity));
             let after: Option<Vec<u8>> = view.get(entity).map(|state| state.to_vec());
             if before == after {
@@ -148,7 +151,7 @@ impl<L: Rules> Typed<L> {
             }
             let Some(state) = after else { continue };
             let call = StoredCall::of(kind, entity, &state).expect(MISFIT);
-            let head = [&self.signature.id.to_le_bytes()[..], &entity.0.to_le_bytes(), &Hash::of(origin).0];
+            let head = [&self.0.signature.id.to_le_bytes()[..], &entity.0.to_le_bytes(), &Hash::of(origin).0];
             let hash = Hash::of(&[&head.concat()[..], call.body].concat());
             let key = Uuid(u128::from_le_bytes(hash.0.as_chunks().0[0]));
             view.set(entity, call.progress_at, |out| write_progress(&Record::new(key, now), &[], out));

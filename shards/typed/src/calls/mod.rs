@@ -1,5 +1,5 @@
-//! Calls to the outside (I1 to I9). A call is an entity with the fields `body`, `keep` and `progress`. The author writes
-//! the first two, and this layer the third, for rules in any language.
+//! Calls to the outside (I1 to I9). A call is an entity with the fields `body`, `keep` and `progress`. The author
+//! writes the first two, and this layer the third, for rules in any language.
 //!
 //! | file | is |
 //! |---|---|
@@ -13,11 +13,10 @@
 
 mod advance;
 pub(crate) mod declared;
-mod evaluate;
+pub(crate) mod evaluate;
 mod outside;
 mod progress;
-mod step;
+pub(crate) mod step;
 mod stored;
 
-pub(crate) use declared::{Called, check, check_events};
 pub use progress::{Answer, Progress};

@@ -9,12 +9,11 @@ use serde_json::{Value, json};
 
 use super::stored::Shapes;
 use crate::data::{Reader, Writer, emit};
-use crate::described::is_whole;
-use crate::domain::Rules;
+use crate::described::walk::is_whole;
 use crate::entity::Kind;
 use crate::envelope::own_event;
 use crate::json::{decode_whole, encode};
-use crate::{Data, List, Typed, Uuid};
+use crate::{Data, List, Uuid};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Data)]
 #[expect(clippy::large_enum_variant, reason = "a step is never stored in this form")]
@@ -95,56 +94,58 @@ pub(super) fn call_kind(kinds: &[Kind], entity: EntityId) -> Option<&Kind> {
     kinds.iter().find(|kind| kind.has(entity)).filter(|kind| kind.stored().call.is_some())
 }
 
-impl<L: Rules> Typed<L> {
-    /// Names the entities of a step, each once.
-    pub(crate) fn list_step(&self, bytes: &[u8], entities: &mut Entities) -> Option<()> {
-        let CallEvent { entity, step, .. } = CallEvent::parse(&self.called, bytes)?;
-        entities.push(entity);
-        if let Step::Finish { kept } = step {
-            for entity in kept.into_iter().map(EntityId) {
-                if !entities.as_slice().contains(&entity) {
-                    entities.push(entity);
-                }
+/// Names the entities of a step, each once.
+pub(crate) fn list_step(called: &[Kind], bytes: &[u8], entities: &mut Entities) -> Option<()> {
+    let CallEvent { entity, step, .. } = CallEvent::parse(called, bytes)?;
+    entities.push(entity);
+    if let Step::Finish { kept } = step {
+        for entity in kept.into_iter().map(EntityId) {
+            if !entities.as_slice().contains(&entity) {
+                entities.push(entity);
             }
         }
-        Some(())
     }
+    Some(())
+}
 
-    /// Whether any version has calls.
-    pub(crate) fn knows_calls(&self) -> bool {
-        self.kinds.iter().any(|kind| kind.stored().call.is_some())
-    }
+/// Whether any of these is a call.
+pub(crate) fn has_calls(kinds: &[Kind]) -> bool {
+    kinds.iter().any(|kind| kind.stored().call.is_some())
+}
 
-    pub(crate) fn step_to_json(&self, bytes: &[u8]) -> Option<Value> {
-        let CallEvent { kind, entity, step, answer } = CallEvent::parse(&self.kinds, bytes)?;
-        let mut step_bytes = Vec::new();
-        emit(&step, u16::MAX, |piece| step_bytes.extend_from_slice(piece));
-        let step_json = decode_whole(Step::SHAPE, Reader::stored(&step_bytes))?;
-        let mut call = json!({"entity": self.entity_to_text(entity), "step": step_json});
-        if step.has_answer() {
-            call["answer"] = decode_whole(Shapes::of(kind)?.answer, Reader::stored(answer))?;
-        }
-        Some(json!({"call": call}))
+pub(crate) fn step_to_json(kinds: &[Kind], notation: &dyn Notation, bytes: &[u8]) -> Option<Value> {
+    let CallEvent { kind, entity, step, answer } = CallEvent::parse(kinds, bytes)?;
+    let mut step_bytes = Vec::new();
+    emit(&step, u16::MAX, |piece| step_bytes.extend_from_slice(piece));
+    let step_json = decode_whole(Step::SHAPE, Reader::stored(&step_bytes))?;
+    let mut call = json!({"entity": notation.entity_to_text(entity), "step": step_json});
+    if step.has_answer() {
+        call["answer"] = decode_whole(Shapes::of(kind)?.answer, Reader::stored(answer))?;
     }
+    Some(json!({"call": call}))
+}
 
-    /// `json` is what the member `call` holds.
-    pub(crate) fn step_from_json(&self, json: &Value) -> Result<Vec<u8>, NotationError> {
-        let names: &[&str] =
-            if json.get("answer").is_some() { &["entity", "step", "answer"] } else { &["entity", "step"] };
-        let members = Members::of(json, names)?;
-        let entity = members.read("entity", |json| self.entity_from_text(text_from_json(json)?))?;
-        let shapes = call_kind(&self.kinds, entity).and_then(Shapes::of);
-        let shapes = shapes.ok_or_else(|| NotationError::new("this is no call").within("entity"))?;
-        let mut bytes = own_event(CALL_TAG, entity).bytes;
-        for (name, shape) in names[1..].iter().zip([Step::SHAPE, shapes.answer]) {
-            let mut writer = Writer::stored(u16::MAX, |piece: &[u8]| bytes.extend_from_slice(piece));
-            encode(shape, &json[*name], &mut writer).map_err(|error| error.within(name))?;
-        }
-        CallEvent::parse(&self.kinds, &bytes).ok_or_else(|| {
-            NotationError::new("the step `answer` needs the member `answer`, and `retry` has none")
-        })?;
-        Ok(bytes)
+/// `json` is what the member `call` holds.
+pub(crate) fn step_from_json(
+    kinds: &[Kind],
+    notation: &dyn Notation,
+    json: &Value,
+) -> Result<Vec<u8>, NotationError> {
+    let names: &[&str] =
+        if json.get("answer").is_some() { &["entity", "step", "answer"] } else { &["entity", "step"] };
+    let members = Members::of(json, names)?;
+    let entity = members.read("entity", |json| notation.entity_from_text(text_from_json(json)?))?;
+    let shapes = call_kind(kinds, entity).and_then(Shapes::of);
+    let shapes = shapes.ok_or_else(|| NotationError::new("this is no call").within("entity"))?;
+    let mut bytes = own_event(CALL_TAG, entity).bytes;
+    for (name, shape) in names[1..].iter().zip([Step::SHAPE, shapes.answer]) {
+        let mut writer = Writer::stored(u16::MAX, |piece: &[u8]| bytes.extend_from_slice(piece));
+        encode(shape, &json[*name], &mut writer).map_err(|error| error.within(name))?;
     }
+    CallEvent::parse(kinds, &bytes).ok_or_else(|| {
+        NotationError::new("the step `answer` needs the member `answer`, and `retry` has none")
+    })?;
+    Ok(bytes)
 }
 
 /// With the call itself, those are the entities of one event.

@@ -7,7 +7,8 @@ use assize_domain::EntityId;
 use super::progress::Record;
 use crate::Data;
 use crate::data::{Reader, emit};
-use crate::described::{front, name_of_id};
+use crate::described::record::name;
+use crate::described::walk::front;
 use crate::entity::{Kind, split_state};
 use crate::shape::{Part, Shape};
 
@@ -83,7 +84,7 @@ fn add_ids(shape: &Shape, bytes: &mut &[u8], ids: &mut Vec<EntityId>) -> Option<
         _ => {
             let value = bytes.split_off(..front(shape, bytes)?.len())?;
             if let Shape::Id(kind) = shape {
-                ids.push(name_of_id(kind, value)?);
+                ids.push(name(kind, value)?);
             }
             return Some(());
         }

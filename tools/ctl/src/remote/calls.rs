@@ -39,7 +39,7 @@ enum Order {
     Answer {
         #[command(flatten)]
         call: Named,
-        /// {"ok": REPLY}, or {"refused": {"status": 402, "text": "no funds"}}. Without a reply it is "ok"
+        /// {"ok": REPLY}, or {"refused": {"status": 402, "text": "no funds"}}. REPLY is null if the call has none
         #[arg(value_name = "JSON")]
         answer: String,
     },
@@ -69,7 +69,6 @@ pub(crate) fn calls(command: &CallsCommand, printer: &mut Printer<'_>) -> Result
             printer.answer(&json!({"retried": call.call}), || format!("{} goes out again", call.call))?;
         }
         Order::Answer { call, answer } => {
-            let answer = if answer == "ok" { "\"ok\"" } else { answer };
             let ExactJson(answer) = serde_json::from_str(answer)
                 .map_err(|error| Ended::Usage(format!("the answer is no JSON: {error}")))?;
             take_step(
