@@ -30,3 +30,9 @@ await test("s35_no_caller_sends_an_internal_event_and_a_misplaced_mark_fails_the
     writeFileSync("test/misplaced.mts", source.replace("sign: page", 'sign: { page: internal(t.id("page")) }'));
     await assert.rejects(sandbox("test/misplaced.mts"), /goes around a whole event/);
 });
+
+await test("a_backfill_whose_function_fails_names_the_cause", async () => {
+    const box = await open();
+    await box.submit({ sign: { page: "1" } });
+    await assert.rejects(box.sweep(), /function fails.*only an event has a time/s);
+});

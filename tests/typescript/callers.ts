@@ -19,5 +19,8 @@ export default app.rules(
         one: () => null,
         other: () => null,
     },
-    { timers: { page: (page, { until }) => (until === null ? null : { at: until, event: { fade: { page } } }) } },
+    {
+        timers: { page: (page, { until }) => (until === null ? null : { at: until, event: { fade: { page } } }) },
+        sweeps: { page: { 2: (page) => (Date.now() > 0 ? { fade: { page } } : null) } },
+    },
 );

@@ -359,7 +359,11 @@ impl Current {
             return Err(Refusal::Breaches(breaches));
         }
         let old = self.inherited();
-        let description = changes::following(&old, new.description.clone()).map_err(Refusal::Impossible)?;
+        let description = match changes::following(&old, new.description.clone()) {
+            // One of its two new sweeps may be the one that is under way.
+            Err(_) if self.sweeping == Sweeping::UnderWay => return Ok(Step::Stay(Stage::AwaitsSweep)),
+            description => description.map_err(Refusal::Impossible)?,
+        };
         let has_code = self.record.is_some_and(|record| record.code.hash == Hash::of(&new.code.bytes));
         if has_code && at_rest(description.clone()) == whole {
             return Ok(Step::Stay(Stage::InForce));

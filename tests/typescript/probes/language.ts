@@ -40,6 +40,18 @@ export default {
             ];
         },
     },
+    frozen: {
+        count: 4,
+        run(seed) {
+            const items = Object.freeze(Array.from({ length: seed }, (_, at) => at)) as number[];
+            const spread = { ...("abc".slice(seed) as unknown as object) };
+            try {
+                return [spread, items.sort()];
+            } catch (error) {
+                return [spread, error instanceof TypeError];
+            }
+        },
+    },
     sorting: {
         count: 60,
         run(seed) {

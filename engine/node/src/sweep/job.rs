@@ -58,7 +58,7 @@ impl Job {
                 Some(why) => Some(Err(why)),
                 None => domain.reach()?.fill(entity.id).map(Ok),
             },
-            Job::Send(sweep) => domain.reach()?.sweep(sweep, entity.id, &entity.state).map(Ok),
+            Job::Send(sweep) => authors_event(domain, sweep, entity),
             Job::Remove => None,
         };
         let Some(sweep) = domain.sweep().filter(|_| self == Job::Remove) else {
@@ -83,6 +83,19 @@ impl Task {
     pub(super) fn name(&self, domain: &dyn Domain) -> String {
         entity_in_words(domain, self.first.id, &self.first.state)
     }
+}
+
+/// What the author's function gives for an entity, or why it fails.
+fn authors_event(domain: &dyn Domain, sweep: KindSweep, entity: &Found) -> Option<Result<Payload, String>> {
+    let reach = domain.reach()?;
+    let event = reach.sweep(sweep, entity.id, &entity.state)?;
+    Some(match event.bytes.is_empty().then(|| reach.sweep_fault(sweep, entity.id, &entity.state)).flatten() {
+        Some(cause) => Err(format!(
+            "its function fails for {}: {cause}",
+            entity_in_words(domain, entity.id, &entity.state)
+        )),
+        None => Ok(event),
+    })
 }
 
 /// Why an entity has no place in a new index, if it has none (A34).
