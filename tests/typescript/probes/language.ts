@@ -44,12 +44,7 @@ export default {
         count: 4,
         run(seed) {
             const items = Object.freeze(Array.from({ length: seed }, (_, at) => at)) as number[];
-            const spread = { ...("abc".slice(seed) as unknown as object) };
-            try {
-                return [spread, items.sort()];
-            } catch (error) {
-                return [spread, error instanceof TypeError];
-            }
+            return [() => ({ ...("abc".slice(seed) as unknown as object) }), () => items.sort()];
         },
     },
     sorting: {
