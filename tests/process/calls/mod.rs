@@ -10,6 +10,8 @@ mod receiver;
 mod replicas;
 mod steps;
 
+#[cfg(feature = "long")]
+pub(crate) use replicas::with_an_open_and_a_parked_call;
 use serde_json::{Value, json};
 
 fn withdraw(account: u64, payout: &str, amount: u64) -> Value {

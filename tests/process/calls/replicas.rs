@@ -64,6 +64,17 @@ fn await_counts(engine: &Engine, open: u64, parked: u64) {
     });
 }
 
+#[cfg(feature = "long")]
+pub(crate) fn with_an_open_and_a_parked_call(look: impl FnOnce(&Engine)) {
+    let site = site_for(&Receiver::start(|_, _| Some((307, String::new()))));
+    let engine = site.start();
+    apply(&engine, open(1));
+    apply(&engine, withdraw(1, "p", 1));
+    apply(&engine, json!({"notify": {"notice": 1, "text": "a"}}));
+    look(&engine);
+    engine.kill();
+}
+
 #[test]
 fn i2_a_request_has_its_key_and_the_operators_headers_and_an_id_may_be_used_again() {
     let receiver = Receiver::start(accept);

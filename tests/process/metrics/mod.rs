@@ -46,6 +46,11 @@ fn every_metric_is_moved_by_something() {
     two_cores_that_wait_for_each_other(&mut seen);
     one_replica_that_gets_a_learner(&mut seen);
     one_replica_with_a_timer_that_never_ends(&mut seen);
+    crate::calls::with_an_open_and_a_parked_call(|engine| {
+        seen.until(engine, "both are counted", |it| {
+            ["assize_shard_calls_open", "assize_shard_calls_parked"].map(|name| it.sum(name, &[])) == [1.0; 2]
+        });
+    });
     one_replica_that_outgrows_its_memory(&mut seen);
     one_replica_with_a_bad_block(&mut seen);
     one_replica_with_a_journal(&mut seen);
