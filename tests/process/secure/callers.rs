@@ -386,9 +386,11 @@ fn s36_a_start_a_dry_run_and_an_undo_see_the_recorded_caller() {
     let tried =
         assize().current_dir(&folder).args(["publish", "same.wasm", "--try", "backups"]).output().unwrap();
     assert!(tried.status.success(), "{}", text(&tried));
-    let mut undone = of_tally("custom", 1, 0).json;
-    undone["key"] = "first".into();
-    fs::write(folder.path().join("undone.ndjson"), undone.to_string()).unwrap();
+    let events =
+        assizectl().current_dir(&folder).args(["backup", "events", "backups", "--after", "0"]).output();
+    let events = String::from_utf8(events.unwrap().stdout).unwrap();
+    let first = events.lines().find(|line| line.contains("\"custom\"")).unwrap();
+    fs::write(folder.path().join("undone.ndjson"), first).unwrap();
     fs::remove_dir_all(site.data()).unwrap();
     ctl("restore backups --without undone.ndjson --replica 0", &site.data());
     let engine = site.start();
