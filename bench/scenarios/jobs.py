@@ -45,7 +45,7 @@ def jobs(run: Round, *, folder: str = "target/modules", rows: int = 20_000, time
             with run.cluster(1, agreed=agreed) as cluster:
                 seconds[size] |= timed(calls(cluster, client, size))
         printed = output(["env", f"ASSIZE_BIN={run.programs}", TOP / "tests/kafka/run", "Backlog", size])
-        seconds[size]["Kafka: from a topic to a topic"] = float(printed.split()[-1])
+        seconds[size]["Kafka, from a topic to a topic"] = float(printed.split()[-1])
     for job in seconds[rows]:
         for size in sorted(seconds):
             yield f"{job}: {size:,} rows", {"s": seconds[size][job]}
@@ -118,10 +118,10 @@ def calls(cluster: Replicas, client: Client, size: int) -> Jobs:
         return lambda: equal(f"the {member} of {call}", len(driver.call(call, **members)[member]), size)
 
     return {
-        f"{client.language}: submit all": gives_all("endings", "submit_all", events=events),
-        f"{client.language}: list a domain": gives_all("entities", "list", domain="inventory"),
-        f"{client.language}: follow the outcomes": gives_all("outcomes", "outcomes", after="oldest", limit=size),
-        f"{client.language}: close": driver.finish,
+        f"{client.language}, submit all": gives_all("endings", "submit_all", events=events),
+        f"{client.language}, list a domain": gives_all("entities", "list", domain="inventory"),
+        f"{client.language}, follow the outcomes": gives_all("outcomes", "outcomes", after="oldest", limit=size),
+        f"{client.language}, close": driver.finish,
     }
 
 
