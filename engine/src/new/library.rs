@@ -30,6 +30,7 @@ const SINGLE_FILES: &[(&str, &str)] = embedded! {
     "wire/src/logic.rs" = "engine/wire/src/logic.rs",
     "wire/src/outcome.rs" = "engine/wire/src/outcome.rs",
     "wire/src/routing.rs" = "engine/wire/src/routing.rs",
+    "wire/src/submitters.rs" = "engine/wire/src/submitters.rs",
     "wire/src/version.rs" = "engine/wire/src/version.rs",
     "kit/Cargo.toml" = "shards/kit/Cargo.toml",
     "kit/src/lib.rs" = "shards/kit/module/lib.rs",
