@@ -36,6 +36,8 @@ groups:
         expr: assize_shard_timers_overdue_seconds > 30
       - alert: CallsParked
         expr: assize_shard_calls_parked > 0
+      - alert: FailedEventsWait
+        expr: assize_shard_failed_events > 0
       - alert: KeysFillUp
         expr: assize_shard_live_keys / assize_shard_keys_capacity > 0.8
       - alert: EntitiesFillUp

@@ -60,7 +60,9 @@ pub(crate) fn serve(
     let outcomes =
         replica.outcomes.take().map(|(start, tap)| Outcomes::start(start, &tap, Arc::clone(&replica.board)));
     let (scanner, purger) = (Arc::clone(&replica.scanner), Arc::clone(&replica.purger));
+    let of_failed = Arc::clone(&scanner);
     let faces = Faces {
+        ask_failed: Arc::new(move |shard, only| of_failed.failed_work(shard, only)),
         walk: assize_http::Walk::new(move |shard, domain, from| {
             scanner.step(shard, domain, from).map(|step| (step.entities, step.places, step.next))
         }),

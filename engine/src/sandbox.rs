@@ -29,6 +29,8 @@ enum Request {
     Describe,
     /// The JSON of each event.
     Submit(Vec<String>),
+    Failed,
+    Rerun(usize),
     Get(String),
     Scan {
         index: String,
@@ -74,10 +76,9 @@ pub(crate) fn serve(module: &Path) -> Result<(), String> {
 fn answer(sandbox: &mut Sandbox<()>, request: Request, description: Option<&str>) -> Value {
     match request {
         Request::Describe => description.into(),
-        Request::Submit(events) => match sandbox.submit_all(&events) {
-            Ok(responses) => json!({"responses": responses}),
-            Err((at, reason)) => json!({"at": at, "reason": reason, "response": sandbox.last_response()}),
-        },
+        Request::Submit(events) => ended(sandbox.submit_all(&events), sandbox),
+        Request::Failed => sandbox.failed().into(),
+        Request::Rerun(place) => ended(sandbox.rerun(place), sandbox),
         Request::Get(entity) => sandbox.get(&entity),
         Request::Scan { index, equal } => {
             let equal = equal.into_iter().map(|ExactJson(value)| value).collect();
@@ -96,5 +97,12 @@ fn answer(sandbox: &mut Sandbox<()>, request: Request, description: Option<&str>
             sandbox.sweep();
             Value::Null
         }
+    }
+}
+
+fn ended(result: Result<Vec<Value>, (usize, &str)>, sandbox: &Sandbox<()>) -> Value {
+    match result {
+        Ok(responses) => json!({"responses": responses}),
+        Err((at, reason)) => json!({"at": at, "reason": reason, "response": sandbox.last_response()}),
     }
 }

@@ -251,6 +251,7 @@ impl Life {
             &edited,
         );
         scanner.questions.close();
+        scanner.of_failed.close();
         if matches!(end, Ok(Next::Start)) {
             *standby = port.map(|port| Standby::start(port, file, members, &self.domains));
         }
@@ -328,6 +329,7 @@ impl Life {
                         }
                     }
                     Ok(Notice::Scanned(ask, step)) => replica.scanner.questions.answer(ask, step),
+                    Ok(Notice::FailedWork(ask, work)) => replica.scanner.of_failed.answer(ask, *work),
                     Ok(Notice::CallsDue(due)) => calls.handle_due(due, &replica, bulletin),
                     Ok(Notice::Module(output)) => modules.handle_output(output).map_err(|error| self.complain(&error, Exit::Host))?,
                     Ok(Notice::Purged(discarded, through)) => replica.purger.handle_purged(&discarded, through),

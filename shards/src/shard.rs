@@ -70,7 +70,7 @@ use crate::sources::Sources;
 use crate::timers::TimerIndex;
 use crate::warden::{KeyLifetime, RingUse, Slice, Warden};
 use crate::work::Work;
-use crate::{DueEvent, Store};
+use crate::{DueEvent, FailedEvents, FailedWork, Store};
 use crate::{Effort, OrderedSlot, Published, StripeBytes};
 
 /// What a shard is started with. All but `replica`, `members` and `budget` is agreed (D2).
@@ -120,6 +120,8 @@ pub struct Shard {
     pub(crate) warden: Warden,
     slice: Slice,
     pub(crate) sources: Sources,
+    /// Its events that have ended as `fault`.
+    pub failed: FailedEvents,
     /// Its entities. Whoever drives the shard does the disk work that this asks for.
     pub store: Store,
     /// Which of them are due.
@@ -273,6 +275,7 @@ impl Shard {
             warden,
             slice: Slice::new(routing.shards),
             sources: Sources::default(),
+            failed: FailedEvents::default(),
             store,
             timers: TimerIndex::default(),
             window: Window::after(executed, config.entity_capacity.into()),
@@ -353,6 +356,16 @@ impl Shard {
         } else {
             self.store.handle_scan(ask, domain, from, &self.logic);
         }
+    }
+
+    /// Its failed events and its stuck timers, or only the failed event with this id.
+    #[must_use]
+    pub fn failed_work(&self, only: Option<u64>) -> FailedWork {
+        let (events, causes) = self.failed.find(only);
+        let deadline = StreamTime(self.window.executed_time.0.saturating_add(self.key_lifetime().ttl_ns));
+        let stuck_timers =
+            if only.is_none() { self.timers.stuck(&self.store, &self.rules) } else { Vec::new() };
+        FailedWork { slot: self.executed(), deadline, events, causes, stuck_timers }
     }
 
     /// Brings the index of timers up to date for so many records. True if more wait.

@@ -158,7 +158,7 @@ fn run(
                 | Notice::StartAgain(_)
                                 | Notice::HandOver(..)
                 | Notice::Purged(..)
-                | Notice::Scanned(..) | Notice::CallsDue(_) | Notice::Module(_) | Notice::Switch(..)
+                | Notice::Scanned(..) | Notice::FailedWork(..) | Notice::CallsDue(_) | Notice::Module(_) | Notice::Switch(..)
                 | Notice::List(_) | Notice::ListOrdered(..) | Notice::ListWaits(_) | Notice::Removed
                 | Notice::LogicMissing(..) => panic!("it has no peers"),
                 Notice::Halted { .. } => halted += 1,

@@ -257,7 +257,7 @@ impl Replica {
             }
             Output::HandOver { .. }
             | Output::Switch { .. }
-            | Output::Scanned(..)
+            | Output::Scanned(..) | Output::FailedWork(..)
             | Output::CallsDue(_)
             | Output::Module(_)
             | Output::Purged { .. } => {}

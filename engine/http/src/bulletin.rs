@@ -133,6 +133,8 @@ pub enum Passing {
     Founders,
     /// No checkpoint becomes active.
     Checkpoint,
+    /// Failed events wait for an operator.
+    FailedEvents,
     /// Calls cannot leave, or fail: a hash of which.
     Calls(u64),
     /// A certificate, the access list or the audit log: the number of the alarm.
@@ -141,11 +143,16 @@ pub enum Passing {
 
 impl Passing {
     /// A space that is full has a sign of its own, and so has a member that is not connected. A refused peer may be a
-    /// stranger, whose alarm never ends (U21).
+    /// stranger, whose alarm never ends (U21). A failed event harms no other.
     pub(crate) fn is_advisory(self) -> bool {
         matches!(
             self,
-            Passing::Disk | Passing::Outcomes | Passing::Entities | Passing::Keys | Passing::Peer(_)
+            Passing::Disk
+                | Passing::Outcomes
+                | Passing::Entities
+                | Passing::Keys
+                | Passing::Peer(_)
+                | Passing::FailedEvents
         )
     }
 }

@@ -209,6 +209,13 @@ pub(crate) async fn audited(Acting(faces, caller): Acting, request: Request, nex
         (order, "/v1/members") if crate::members::is_order(&order) => {
             format!("POST {path} {:.400}", order.to_string())
         }
+        (order, "/v1/failed/rerun" | "/v1/failed/drop") => {
+            let ids = order["ids"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            let ids = ids
+                .filter(|id| crate::failed::orders::id_of(id).is_ok())
+                .take(crate::failed::orders::IDS_MAX);
+            ids.fold(format!("POST {path}"), |what, id| what + " " + id)
+        }
         (order, _) => {
             format!("POST {path}{}", order["to"].as_u64().map(|to| format!(" to {to}")).unwrap_or_default())
         }

@@ -45,7 +45,7 @@ impl Kind {
             "/v1/queries" if is_local(body) => Kind::LocalQueries,
             "/v1/queries" => Kind::Queries,
             "/v1/entities/{domain}" if names_index(head) => Kind::Queries,
-            "/v1/entities/{domain}" | "/v1/sources" => Kind::Walks,
+            "/v1/entities/{domain}" | "/v1/sources" | "/v1/failed" => Kind::Walks,
             "/v1/status"
             | "/metrics"
             | "/v1/openapi.json"

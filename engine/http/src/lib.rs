@@ -23,6 +23,7 @@
 //! | `leadership.rs` | `POST /v1/leadership`: has the leader hand over |
 //! | `upgrade.rs` | `POST /v1/engine`: has the cluster switch to another version |
 //! | `calls.rs` | `POST /v1/calls/resume`: lets the calls of a restored cluster leave |
+//! | `failed/` | `/v1/failed`: the events that have ended as `fault`, their reruns and their drops |
 //! | `purge.rs` | `POST /v1/purge`: has this replica delete the files that hold old events |
 //! | `members.rs` | `/v1/members`: the list of members, and orders to change it |
 //! | `bulletin.rs` | where the others are, and what went wrong |
@@ -66,6 +67,7 @@ mod domains;
 mod entities;
 mod events;
 mod expiry;
+mod failed;
 mod front;
 mod gateway;
 mod guard;
@@ -124,6 +126,7 @@ pub use entities::ReadQuery;
 #[doc(hidden)]
 pub use events::probe_body;
 pub use events::{SubmitQuery, Wait};
+pub use failed::AskFailed;
 pub use gateway::{Accepted, Gateway, GatewayError, Order, Submitted};
 pub use hosts::Hosts;
 pub use kafka::KafkaNews;
@@ -164,6 +167,8 @@ pub struct Faces {
     pub purge: Purge,
     /// Where the calls of a restored cluster are resumed.
     pub resume_calls: ResumeCalls,
+    /// Where the failed events are found.
+    pub ask_failed: AskFailed,
     /// Where it is asked to change the members or the parameters.
     pub changing: Changing,
     /// List 0, as this replica is configured.

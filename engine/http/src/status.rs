@@ -169,6 +169,7 @@ fn shard_status((shard, numbers): (usize, &ShardNumbers)) -> ShardStatus {
         timers: numbers.timers,
         calls_open: numbers.calls_open,
         calls_parked: numbers.calls_parked,
+        failed_events: numbers.failed_events,
         timers_overdue_s: numbers.timers_overdue_s,
     }
 }
@@ -308,7 +309,8 @@ mod tests {
             "shard": 0, "executed_slot": 0, "live_keys": 0, "keys_capacity": 0, "entities": 0,
             "entities_capacity": 0, "events": 6, "applied": 3, "rejected": 2, "duplicates": 1, "stripes": 0,
             "entities_borrowed": 0, "entities_lent": 0, "copies_matched": 0, "outcomes_held": 0,
-            "timers": 0, "timers_overdue_s": 0, "calls_open": 0, "calls_parked": 0, "events_hosted": 0
+            "timers": 0, "timers_overdue_s": 0, "calls_open": 0, "calls_parked": 0, "failed_events": 0,
+            "events_hosted": 0
         }]);
         let mut expected = json!({
             "engine": {"in_force": 0, "lowest": 6, "highest": 7},

@@ -35,6 +35,8 @@ pub struct Board {
     sweeps: Mutex<Vec<SweepReadings>>,
     /// What the rules of modules have printed.
     pub printed: crate::Printed,
+    /// Why events have ended as `fault`.
+    pub causes: crate::Causes,
 }
 
 /// What a domain is called.
@@ -113,6 +115,7 @@ impl Board {
             stages: (0..cores).map(|_| Default::default()).collect(),
             sweeps: Mutex::default(),
             printed: crate::Printed::default(),
+            causes: crate::Causes::default(),
         }
     }
 

@@ -6,6 +6,7 @@
 //! | `numbers.rs` | the numbers themselves |
 //! | `stages.rs` | how long events took from stage to stage, in buckets |
 //! | `state.rs` | what a replica is doing, in a word |
+//! | `causes.rs` | why events have ended as `fault`, until their shards keep that |
 //! | `printed.rs` | what the rules of modules have printed |
 //! | `process.rs` | what the system says of the process |
 //! | `metrics.rs` | every metric: its name, what it is, and from where it has its samples |
@@ -17,6 +18,7 @@
 //! This crate is internal, and may change in any commit. `engine/docs/reference/stable.md` lists what does not.
 
 mod board;
+mod causes;
 mod exposition;
 mod extra;
 mod metrics;
@@ -27,6 +29,7 @@ mod stages;
 mod state;
 
 pub use board::{Board, DomainName, DomainReadings, LOGS, Readings, SweepReadings};
+pub use causes::Causes;
 pub use exposition::{CONTENT_TYPE, Identity, PLAIN_CONTENT_TYPE, exposition, plain};
 pub use extra::{Extra, with_extras};
 pub use metrics::{Kind, METRICS, Metric, Scrape};

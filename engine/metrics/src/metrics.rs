@@ -408,6 +408,18 @@ pub const METRICS: &[Metric] = &[
         "Calls to the outside in a shard that wait for an operator",
     ),
     gauge(
+        "assize_shard_failed_events",
+        BY_SHARD,
+        Value::Shard(|shard| shard.failed_events),
+        "Events that have ended as fault, and that a shard keeps for an operator",
+    ),
+    counter(
+        "assize_shard_failed_events_not_kept_total",
+        BY_SHARD,
+        Value::Shard(|shard| shard.failed_events_not_kept),
+        "Events that have ended as fault while their shard had no room to keep them",
+    ),
+    gauge(
         "assize_shard_timers",
         BY_SHARD,
         Value::Shard(|shard| shard.timers),

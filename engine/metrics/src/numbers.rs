@@ -178,6 +178,12 @@ numbers! {
         calls_open,
         /// Those that wait for an operator.
         calls_parked,
+        /// Events that have ended as `fault`, and are kept.
+        failed_events,
+        /// 1 while it has no room for more.
+        failed_events_full,
+        /// Those that have found none.
+        failed_events_not_kept,
         /// Entities that exist.
         entities,
         /// At so many it takes no new ones (D5).

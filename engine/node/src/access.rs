@@ -9,6 +9,7 @@ use assize_domain::calls::is_step;
 use assize_domain::{DomainRegistry, EntityId, TIMER_TAG};
 use assize_wire::DomainId;
 use assize_wire::event::Event;
+use assize_wire::failed::ORDER_VERSION;
 use assize_wire::message::Read;
 use assize_wire::source::{SourceId, carried};
 use assize_wire::submitters::Submitter;
@@ -281,6 +282,9 @@ impl Caller {
         payload: &[u8],
         domains: &DomainRegistry,
     ) -> Result<(), Denied> {
+        if (domain, version) == (ENGINE, ORDER_VERSION) {
+            return self.check(Right::Operate);
+        }
         self.check_submit(domain, payload, domains).or_else(|denied| {
             let reads =
                 self.check_read(domain, domains).is_ok() && is_inspection(domains, domain, version, payload);

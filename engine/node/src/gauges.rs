@@ -128,6 +128,8 @@ pub struct ShardGauges<'a> {
     pub timers_overdue_ns: u64,
     /// The calls among them.
     pub calls: assize_shards::CallCounts,
+    /// Its events that have ended as `fault`.
+    pub failed: &'a assize_shards::FailedEvents,
     /// What it has on its disk.
     pub storage: assize_shards::StorageCounts,
     /// Bytes of its log of runs.
@@ -232,6 +234,7 @@ impl Core {
                 run_bytes: self.storage.shelves[seat].log.bytes_used(),
                 timers,
                 calls: shard.timers.calls(),
+                failed: &shard.failed,
                 timers_overdue_ns: first_due
                     .map_or(0, |due| self.standing.time_to_come().0.saturating_sub(due.0)),
                 shard: id,

@@ -230,7 +230,7 @@ impl Core {
         let has_work = execution.due(at).is_some() || self.has_reader() || self.out.has_to_self();
         let work = has_work.then_some(at.now.monotonic_ns);
         let others = [work, execution.copies_due(at), control, gathered, self.health.next_due(at)];
-        let timers: Option<u64> = crate::timers::Firing::next_due(&execution.shards, admission, at);
+        let timers: Option<u64> = self.firing.next_due(&execution.shards, admission, at);
         own.into_iter()
             .chain(of_peers)
             .chain(others)

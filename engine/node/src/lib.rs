@@ -70,6 +70,7 @@ pub mod sweep;
 mod timers;
 mod wanted;
 
+pub use assize_shards::FailedWork;
 pub use boot::CoreStart;
 pub use checkpoint::{Founded, Founding, FoundingError};
 pub use clients::Again;

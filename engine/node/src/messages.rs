@@ -251,6 +251,15 @@ pub enum CoreMessage {
         /// Where the walk stands.
         from: u32,
     },
+    /// From the shell. Answered by [`Output::FailedWork`](crate::Output::FailedWork).
+    FailedWork {
+        /// The shell's number for it.
+        ask: u64,
+        /// A shard of the receiver.
+        shard: ShardId,
+        /// The id of the one failed event that is wanted.
+        only: Option<u64>,
+    },
     /// From the shell: outcomes after this stream time stay, also beyond the TTL (K22).
     HoldOutcomes(StreamTime),
     /// From the shell: purge through this slot, which is published here (U14).

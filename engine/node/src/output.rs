@@ -1,5 +1,6 @@
 //! What a core wants done outside.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use assize_shards::StateDigest;
@@ -27,6 +28,8 @@ pub enum Output {
     },
     /// A step of a walk over entities, with the number under which the shell asked.
     Scanned(u64, assize_shards::Scanned),
+    /// What a shard has for an operator, likewise.
+    FailedWork(u64, Box<assize_shards::FailedWork>),
     /// This replica leads, and these calls should go out. Each comes again while no step has moved it on.
     CallsDue(Vec<DueCall>),
     /// Something for the loader or the publisher of modules.

@@ -1,16 +1,18 @@
 //! The leader submits the events of entities that are due (T2 to T5). Each core does so for its own shards, as a client
-//! would whose connection is gone: the events are ordinary, and nobody waits for their answers.
+//! would whose connection is gone: the events are ordinary, and nobody waits for their answers. The causes of
+//! failed events go the same way (I12).
 
 use alloc::vec::Vec;
 
-use assize_domain::DomainRegistry;
 use assize_domain::calls::due_call;
+use assize_domain::{DomainRegistry, Payload};
 use assize_shards::{DueEvent, Shard};
 use assize_wire::canary::{self, Canary};
 use assize_wire::event::encode_event;
 use assize_wire::message::Order;
 use assize_wire::submitters::Submitter;
-use assize_wire::{Ballot, Hash, ShardId, StreamTime};
+use assize_wire::version::ENGINE;
+use assize_wire::{Ballot, Hash, ShardId, StreamTime, failed};
 
 use crate::admission::{Epoch, Piece, Usher};
 use crate::clients::Clients;
@@ -34,6 +36,8 @@ pub(crate) struct Firing {
     ballot: Ballot,
     /// When it next asks for a slot, while stream time is ahead of the clocks.
     tick_at: u64,
+    /// When it may next log causes.
+    causes_at: u64,
 }
 
 impl Firing {
@@ -50,7 +54,12 @@ impl Firing {
         if core::mem::replace(&mut self.ballot, at.ballot) != at.ballot {
             shards.iter_mut().for_each(|shard| shard.timers.resume(u64::MAX));
         }
+        let logs_causes = now >= self.causes_at;
         for (seat, shard) in shards.iter_mut().enumerate().filter(|_| at.quarantine.is_none()) {
+            if logs_causes && has_causes(shard) && may_fire(admission, seat, at) {
+                self.log_causes(shard, (admission, clients, room), at);
+                more = true;
+            }
             more |= shard.index_timers(INDEXED_TOGETHER);
             self.tell_trouble(shard, at, out);
             if shard.timers.is_empty() || !may_fire(admission, seat, at) {
@@ -76,6 +85,18 @@ impl Firing {
             more = true;
         }
         more
+    }
+
+    /// A cause that the log refuses, as at a full table of keys, goes again after the pause.
+    #[cold]
+    fn log_causes(&mut self, shard: &Shard, parts: (&mut Usher, &mut Clients, &mut Room), at: &Standing) {
+        let event = |order: failed::Order<'_>| DueEvent {
+            domain: ENGINE,
+            payload: Payload { version: failed::ORDER_VERSION, bytes: order.encode() },
+        };
+        let events: Vec<DueEvent> = shard.failed.unlogged_causes().take(FIRED_TOGETHER).map(event).collect();
+        self.causes_at = at.now.monotonic_ns + CAUSES_AGAIN_NS;
+        self.submit(NOBODY, shard.id(), &events, parts, at);
     }
 
     /// Submits events of the leader's own to a shard of this core, for a connection that does not exist.
@@ -108,7 +129,13 @@ impl Firing {
     }
 
     /// When [`Firing::step`] has something to do though nothing came.
-    pub(crate) fn next_due(shards: &[Shard], admission: &Usher, at: &Standing) -> Option<u64> {
+    pub(crate) fn next_due(&self, shards: &[Shard], admission: &Usher, at: &Standing) -> Option<u64> {
+        let mut seats = shards.iter().enumerate();
+        let causes = seats.any(|(seat, shard)| has_causes(shard) && may_fire(admission, seat, at));
+        causes.then_some(self.causes_at).into_iter().chain(Firing::next_timer(shards, admission, at)).min()
+    }
+
+    fn next_timer(shards: &[Shard], admission: &Usher, at: &Standing) -> Option<u64> {
         let firing = shards
             .iter()
             .enumerate()
@@ -167,6 +194,10 @@ fn deadline(chosen: StreamTime, to_come: StreamTime, ttl_ns: u64) -> StreamTime 
     StreamTime(to_come.0.saturating_add(ttl_ns / 2).max(chosen.0.saturating_add(ttl_ns)))
 }
 
+fn has_causes(shard: &Shard) -> bool {
+    shard.failed.unlogged_causes().len() > 0
+}
+
 /// One batch of a shard is under way at a time, so that timers leave room for clients.
 fn may_fire(admission: &Usher, seat: usize, at: &Standing) -> bool {
     let takes_events = at.is_admitting() && !admission.is_paused && !admission.awaits_switch(at);
@@ -184,6 +215,7 @@ const FIRED_TOGETHER: usize = 1000;
 const INDEXED_TOGETHER: u32 = 512;
 
 const LOOK_AGAIN_NS: u64 = 100_000_000;
+const CAUSES_AGAIN_NS: u64 = 500_000_000;
 
 #[cfg(test)]
 mod tests {

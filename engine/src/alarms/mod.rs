@@ -5,6 +5,7 @@
 mod backup;
 pub(crate) mod cut_off;
 mod disk;
+mod failed;
 mod filling;
 pub(crate) mod founders;
 mod missing_lanes;
@@ -28,6 +29,7 @@ pub(crate) struct Alarms {
     pub(crate) lanes: MissingLanes,
     gate: GateWatch,
     tables: TableAlarm,
+    failed: failed::FailedAlarm,
     disk: DiskAlarm,
     backup: Option<backup::BackupAlarm>,
     file: ConfigFile,
@@ -42,6 +44,7 @@ impl Alarms {
             lanes: MissingLanes::new(config, &replica.layout, replica.list.as_deref()),
             gate: GateWatch::default(),
             tables: TableAlarm::new(),
+            failed: failed::FailedAlarm::default(),
             disk: DiskAlarm::new(config.data_directory.clone()),
             backup: backup::BackupAlarm::new(config),
             file: file.clone(),
@@ -85,6 +88,7 @@ impl Alarms {
             replica.note_certificate(is_bad);
         }
         self.tables.look(&readings, replica.ttl_ns(), bulletin);
+        self.failed.look(&readings, bulletin);
         self.disk.look(&readings, replica.ttl_ns(), bulletin);
         if let Some(kafka) = bulletin.read().kafka {
             replica.release_outcomes(assize_wire::StreamTime(kafka.written_ns));

@@ -51,12 +51,17 @@ impl PanicGuard for CatchUnwind {
     }
 
     fn tell_fault(&self, slot: Slot, key: EventKey) {
+        self.board.causes.add(slot.0, key.0, crate::faults::last());
         crate::faults::tell(slot, key);
+    }
+
+    fn take_cause(&self, slot: Slot, key: EventKey) -> Option<String> {
+        self.board.causes.take(slot.0, key.0)
     }
 
     fn tell_own_fault(&self, slot: Slot, key: EventKey, module: Option<DomainId>, why: &dyn Display) {
         crate::faults::note_own(why);
-        crate::faults::tell(slot, key);
+        self.tell_fault(slot, key);
         let line = |domain: DomainId| PrintedLine {
             domain: domain.0,
             slot: slot.0,

@@ -12,6 +12,7 @@
 
 use assize_domain::{EngineReason, Entities as EntityList, Event, WIDE_EVENT_ENTITIES_MAX};
 use assize_wire::canary::{self, Canary};
+use assize_wire::failed::Order;
 use assize_wire::outcome::Status;
 use assize_wire::routing::{body_hash, hash_of_body};
 use assize_wire::source::carried;
@@ -164,16 +165,16 @@ impl Decider<'_> {
     #[inline(always)]
     fn decide_new_key(&mut self, keyed: &Keyed<'_>, body: u64, vacancy: Vacancy) -> Result<Seen, Decision> {
         let event = &keyed.event;
-        let named = self.name_entities(event, Naming::Later);
-        if let Err(Unnamed::Invalid(reason)) = named {
+        let named = self.name_entities(event, event.unique_key(), Naming::Later);
+        if let Err(Unnamed::Invalid(reason)) = named
+            && !self.is_order(event)
+        {
             return Err(invalid(reason));
         }
         match self.warden.admit(vacancy, keyed.hash, event.key(), body, event.deadline(), keyed.index) {
             Err(Refusal::Expired) => Err(Decision::Unrun(Unrun::Expired)),
             Err(Refusal::Full) => Err(self.decide_at_full_table(*event, named.is_ok())),
-            Ok(seen) if named.is_err() || self.is_declared(event.key()) => {
-                Err(Decision::Unrun(Unrun::Fault(seen)))
-            }
+            Ok(seen) if named.is_err() || self.is_declared(event.key()) => Err(recorded(event, seen)),
             Ok(seen) => {
                 self.add_uses(event.domain());
                 Ok(seen)
@@ -196,17 +197,23 @@ impl Decider<'_> {
     #[inline(never)]
     fn decide_until_verdict(&mut self, keyed: &Keyed<'_>) -> Result<Seen, Decision> {
         let event = &keyed.event;
-        let named = self.name_entities(event, Naming::Later);
-        let is_fit = !matches!(named, Err(Unnamed::Invalid(_)));
+        let named = self.name_entities(event, event.unique_key(), Naming::Later);
+        let is_fit = !matches!(named, Err(Unnamed::Invalid(_))) || self.is_order(event);
         let seen = self.ask(keyed, event.body(), is_fit).ok_or(invalid(EngineReason::WrongShard.number()))?;
         match named {
-            Err(Unnamed::Invalid(reason)) => Err(invalid(reason)),
+            Err(Unnamed::Invalid(reason)) if !is_fit => Err(invalid(reason)),
             Ok(()) if !self.is_declared(event.key()) => {
                 self.add_uses(event.domain());
                 Ok(seen)
             }
-            _ => Err(Decision::Unrun(Unrun::Fault(seen))),
+            _ => Err(recorded(event, seen)),
         }
+    }
+
+    /// Whether an event that no domain reads is an order about a failed event.
+    #[cold]
+    fn is_order(&self, event: &Event<'_>) -> bool {
+        self.engine.keeps_failed_events() && Order::of(event).is_some()
     }
 
     /// Adds the question for an event or a head with this body. `None` if the stripe does not ask its key's slice.
@@ -278,7 +285,7 @@ impl Decider<'_> {
 
     /// What becomes of a numbered event if it is the next of its source.
     fn decide_next_of_source(&mut self, event: &Event<'_>) -> Decision {
-        match self.name_entities(event, Naming::Later) {
+        match self.name_entities(event, event.unique_key(), Naming::Later) {
             Err(Unnamed::Invalid(reason)) => invalid(reason),
             Ok(()) if !self.is_declared(event.unique_key()) => {
                 self.add_uses(event.domain());
@@ -294,9 +301,14 @@ impl Decider<'_> {
     /// Lets the domain name the entities of an event, and finds their homes. All must lie within the mask (X6).
     ///
     /// It also notes in the sheet whether the event reaches or has several homes. That chooses the stripe's way, even
-    /// if the event does not run in the end.
+    /// if the event does not run in the end. `key` names it if that fails: a member has the key of its transaction.
     #[inline(always)]
-    pub(super) fn name_entities(&mut self, event: &Event<'_>, naming: Naming) -> Result<(), Unnamed> {
+    pub(super) fn name_entities(
+        &mut self,
+        event: &Event<'_>,
+        key: EventKey,
+        naming: Naming,
+    ) -> Result<(), Unnamed> {
         let unnamed = |reason: EngineReason| Unnamed::Invalid(reason.number());
         let logic = self.logic.find(event.domain()).filter(|logic| logic.domain.reads(event.version()));
         let logic = logic.ok_or(unnamed(EngineReason::UnknownDomain))?;
@@ -309,12 +321,7 @@ impl Decider<'_> {
             && self.engine.declares_variants()
             && logic.variant_of(event.payload()).is_declared(declared, self.slot, self.rules.shard)
         {
-            self.rules.guard.tell_own_fault(
-                self.slot,
-                event.key(),
-                None,
-                &"`[faults]` declares its variant a fault",
-            );
+            self.rules.guard.tell_own_fault(self.slot, key, None, &"`[faults]` declares its variant a fault");
             return Err(Unnamed::Panicked);
         }
         let mut named = Ok(());
@@ -328,7 +335,7 @@ impl Decider<'_> {
             _ => self.rules.guard.call(&call, &mut || named = domain.entities(event, entities)),
         };
         if !has_returned {
-            self.rules.guard.tell_fault(self.slot, event.key());
+            self.rules.guard.tell_fault(self.slot, key);
             return Err(Unnamed::Panicked);
         }
         named.map_err(|error| Unnamed::Invalid(error.reason))?;
@@ -379,6 +386,12 @@ fn find_homes(
         return rules.all_shards();
     }
     span
+}
+
+/// What becomes of an event that has a new key, and does not run.
+#[cold]
+fn recorded(event: &Event<'_>, seen: Seen) -> Decision {
+    Decision::Unrun(if Order::of(event).is_some() { Unrun::Order(seen) } else { Unrun::Fault(seen) })
 }
 
 fn invalid(reason: u16) -> Decision {

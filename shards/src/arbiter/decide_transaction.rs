@@ -109,7 +109,7 @@ impl Decider<'_> {
         let uses_before = self.sheet.names.len();
         let mut panicked = None;
         for (number, event) in (0_u16..).zip(transaction.members()) {
-            match self.name_entities(&event, Naming::AtOnce) {
+            match self.name_entities(&event, transaction.head().key(), Naming::AtOnce) {
                 Err(Unnamed::Invalid(reason)) => {
                     return Err(UnrunTransaction { why: Unrun::Invalid(reason), failed: Some(number) });
                 }

@@ -92,7 +92,7 @@ impl<'a> Evaluator<'a> {
         let barred = self.load_cells(used.places, stock);
         let (status, reason) = self.call_domain(task, used.places.len(), barred);
         if status == Status::Fault {
-            self.rules.guard.tell_fault(task.slot, task.key);
+            self.rules.guard.tell_fault(task.slot, task.unique_key());
         }
         let has_response = status != Status::Fault && reason != EngineReason::NoRoom.number();
         let response = if has_response { self.response.as_slice() } else { &[] };

@@ -30,7 +30,7 @@ use crate::work::Work;
 
 /// One own stripe under way.
 pub(crate) struct Plan {
-    pub(super) stripe: ChosenStripe,
+    pub(crate) stripe: ChosenStripe,
     pub(super) sheet: Sheet,
     /// `None` if this shard owns all its keys.
     pub(crate) asks: Option<Asks>,

@@ -136,7 +136,7 @@ impl Reacher {
             ground.rules.guard.count_module_run(&ground.logic.call_for(*task), status);
         }
         if status == Status::Fault && ground.is_lowest_home() {
-            ground.rules.guard.tell_fault(task.slot, task.key);
+            ground.rules.guard.tell_fault(task.slot, task.unique_key());
         }
         if let Some(witness) = &ground.rules.witness {
             let (response, mut changes) = self.draft.transitions();

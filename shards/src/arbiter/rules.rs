@@ -3,6 +3,7 @@
 //! A stripe runs under the versions that were in force when its slot was examined, whatever is in force when it runs
 //! (P12, X15). So a [`LogicFinder`] is given the versions, and never asks the shard for them.
 
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Display;
@@ -37,6 +38,11 @@ pub trait PanicGuard: Send + Sync {
 
     /// The engine itself ends an event as `fault`, and says why. The logs of `module` get that, too (Z27).
     fn tell_own_fault(&self, _slot: Slot, _key: EventKey, _module: Option<DomainId>, _why: &dyn Display) {}
+
+    /// The cause of a fault that one of those two has told on any core of this replica. It is asked once (I12).
+    fn take_cause(&self, _slot: Slot, _key: EventKey) -> Option<String> {
+        None
+    }
 
     /// A transaction has failed, and a member's note stays. A declared variant among the others would undo that (D9).
     fn note_kept_note(&self, _slot: Slot) {}

@@ -84,6 +84,8 @@ pub(super) enum Decision {
 pub(super) enum Unrun {
     /// Its domain panicked when it named the entities, or an operator has declared a fault. This entry records that.
     Fault(Seen),
+    /// It is an order about a failed event, which needs no domain. This entry records that it is applied.
+    Order(Seen),
     /// This is the entry of its first submission.
     Duplicate(Seen),
     Conflict,

@@ -44,7 +44,7 @@ impl ChosenStripe {
         self.ordered.manifest.time
     }
 
-    pub(super) fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         (*self.bytes).as_ref()
     }
 

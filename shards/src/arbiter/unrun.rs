@@ -34,8 +34,8 @@ pub(super) fn write_event(
     match step.decision {
         Decision::Unrun(Unrun::Duplicate(seen)) => write_duplicate(task, seen, books, duplicates, out),
         Decision::Unrun(why) => {
-            if let Unrun::Fault(seen) = why {
-                books.record_ending(seen, Status::Fault, 0, &[]);
+            if let Unrun::Fault(seen) | Unrun::Order(seen) = why {
+                books.record_ending(seen, why.status(), 0, &[]);
             }
             write_unchanged(&task.outcome(why.status(), why.reason(), &[]), out)
         }
@@ -140,6 +140,7 @@ impl Unrun {
     fn status(self) -> Status {
         match self {
             Unrun::Fault(_) => Status::Fault,
+            Unrun::Order(_) => Status::Applied,
             Unrun::Duplicate(_) => Status::Duplicate,
             Unrun::Conflict => Status::Conflict,
             Unrun::Full => Status::Full,

@@ -66,6 +66,9 @@ impl Dealer {
                     PARAMETERS => {
                         of_engine.extend(shards.clone().map(|new| (new, without_capacities(bytes.clone()))))
                     }
+                    id if let Some(id) = crate::failed::id_in(id) => {
+                        of_engine.push((routing.shard_of_key(routing.rerun_key(id)), bytes))
+                    }
                     id => of_engine.push((SourceId(id.0 as u64).shard(routing.shards), bytes)),
                 }
             }

@@ -17,6 +17,7 @@ mod restore;
 pub use deal::{Dealer, Dealing};
 pub use restore::{RestoreError, ShardRestore, StoredRun};
 
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use assize_lanes::PieceHasher;
@@ -78,7 +79,10 @@ pub(crate) struct Taking {
     /// What evaluates the slot after it.
     logic: LogicVersions,
     /// The engine's own entities after its slot that are still to be written, and how many there are in all.
-    sources: (Vec<Vec<u8>>, u64),
+    of_engine: VecDeque<Vec<u8>>,
+    engine_count: u64,
+    /// Whether the failed events are among them.
+    has_failed_events: bool,
     /// Room in the slots above and the number of entities, once the slot is finished.
     finished: Option<(u8, u64)>,
     records: u64,
@@ -150,8 +154,9 @@ impl Shard {
         let keys = self.warden.unwritten();
         let keys_together = CHECKPOINT_STEP_KEYS.min((bytes_max / SAVED_KEY_BYTES) as u64);
         let sources = self.sources.len() + usize::from(self.parameters.entity_capacity.is_some());
-        let (bytes, walked) =
-            (bytes + (sources * SOURCE_BYTES_MAX) as u64, walked + sources.div_ceil(SOURCES_TOGETHER) as u64);
+        let of_engine = sources * SOURCE_BYTES_MAX + self.failed.saved_bytes_max();
+        let bytes = bytes + of_engine as u64;
+        let walked = walked + of_engine.div_ceil(ENGINE_RECORD_BYTES) as u64;
         PartSize {
             entities: (bytes + PART_HEAD_BYTES as u64, walked + pre_images + 1),
             keys: (keys * SAVED_KEY_BYTES as u64, keys.div_ceil(keys_together)),
@@ -225,9 +230,12 @@ impl Shard {
         let from = out.len();
         let entity_bytes = self.store.row_bytes;
         let entities = CHECKPOINT_STEP_ENTITIES.min((bytes_max / entity_bytes) as u32);
-        let sources = taking.sources.0.len().min(SOURCES_TOGETHER);
-        out.extend(taking.sources.0.drain(..sources).flatten());
-        let saved: u64 = match sources {
+        let mut of_engine = 0;
+        while let Some(entity) = taking.of_engine.pop_front_if(|_| out.len() - from < ENGINE_RECORD_BYTES) {
+            out.extend_from_slice(&entity);
+            of_engine += 1;
+        }
+        let saved: u64 = match of_engine {
             0 if self.store.has_runs() => {
                 match self.store.step_rows(taking.is_given_up, taking.export.as_mut(), bytes_max, out)? {
                     Ok(saved) => saved,
@@ -235,7 +243,7 @@ impl Shard {
                 }
             }
             0 => self.store.entities.save_next(entities, out)?,
-            sources => sources as u64,
+            saved => saved,
         };
         if saved == 0 || taking.is_given_up {
             out.truncate(from);
@@ -256,7 +264,7 @@ impl Shard {
         let mut list: Vec<u8> = Vec::new();
         self.store.listed = None;
         if self.store.has_runs() {
-            let total = Total { count: count - taking.sources.1, sum };
+            let total = Total { count: count - taking.engine_count, sum };
             if let Some(export) = taking.export {
                 if export.total != total {
                     self.store.disk.damage.get_or_insert(Damage::Sum);
@@ -442,18 +450,32 @@ impl Shard {
 
     /// What a checkpoint stores beside the domains' entities.
     fn engine_entities(&self) -> Vec<Vec<u8>> {
-        self.sources.saved().into_iter().chain(self.parameters.saved(&self.warden)).collect()
+        self.examined_entities().chain(self.failed.saved()).collect()
+    }
+
+    /// Those of them that change while a slot is examined.
+    fn examined_entities(&self) -> impl Iterator<Item = Vec<u8>> {
+        self.sources.saved().into_iter().chain(self.parameters.saved(&self.warden))
+    }
+
+    /// All own stripes below this slot are composed, and no other. A checkpoint of such a slot takes the failed events.
+    pub(crate) fn save_failed_events_before(&mut self, slot: Slot) {
+        if let Some(taking) = self.taking.as_mut().filter(|it| it.slot < slot && !it.has_failed_events) {
+            taking.of_engine.extend(self.failed.saved());
+            taking.engine_count = taking.of_engine.len() as u64;
+            taking.has_failed_events = true;
+        }
     }
 
     fn begin_taking(&mut self, slot: Slot, keys: KeyNumbers) {
         assert!(self.taking.is_none(), "a checkpoint of slot {slot} within another one");
-        let of_engine = self.engine_entities();
-        let count = of_engine.len() as u64;
         self.taking = Some(Taking {
             slot,
             keys,
             logic: self.logic,
-            sources: (of_engine, count),
+            of_engine: self.examined_entities().collect(),
+            engine_count: 0,
+            has_failed_events: false,
             finished: None,
             records: 0,
             entities: 0,
@@ -480,9 +502,10 @@ impl Shard {
 
     /// A slot is finished, and none above it.
     pub(crate) fn checkpoint_finished(&mut self, slot: Slot) {
+        self.save_failed_events_before(slot.next());
         let (rooms, count) = (self.rooms_above(slot), self.window.entities_executed);
         if let Some(taking) = self.taking.as_mut().filter(|taking| taking.slot == slot) {
-            taking.finished = Some((rooms, count + taking.sources.1));
+            taking.finished = Some((rooms, count + taking.engine_count));
         }
     }
 
@@ -499,6 +522,8 @@ pub(crate) fn add_entities(digest: &mut SumDigest, encoded: &[u8]) {
 }
 
 const SOURCE_BYTES_MAX: usize = ENTITY_HEAD_BYTES + assize_wire::limits::ENTITY_STATE_BYTES_MAX;
-const SOURCES_TOGETHER: usize = CHECKPOINT_RECORD_BYTES_MIN / SOURCE_BYTES_MAX;
+
+/// A record of the engine's own entities ends with the one that brings it to so many bytes.
+const ENGINE_RECORD_BYTES: usize = CHECKPOINT_STEP_PRE_IMAGE_BYTES;
 
 const _: () = assert!(WINDOW_SLOTS_MAX == 8, "a head has one bit for each slot of the window");

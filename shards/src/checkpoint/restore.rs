@@ -62,6 +62,7 @@ impl ShardRestore {
         assert_eq!(head.shard, config.shard, "the part of another shard");
         let mut shard = Shard::begin_after(config, domains, guard, head.slot);
         shard.warden.restore(head.slot, time, head.keys_from);
+        shard.window.executed_time = time;
         for above in 0..WINDOW_SLOTS_MAX {
             let room = head.rooms >> above & 1 == 1 || canary::armed(Canary::RoomNotRestored);
             shard.window.room[((head.slot.0 + 1 + above) % WINDOW_SLOTS_MAX) as usize] = room;
@@ -109,9 +110,10 @@ impl ShardRestore {
             self.entities += 1;
             let (domain, id) = (saved.domain, saved.id);
             if domain == assize_wire::version::ENGINE {
-                let Shard { parameters, sources, warden, store, window, .. } = &mut self.shard;
+                let Shard { parameters, sources, failed, warden, store, window, .. } = &mut self.shard;
                 let is_new = match id {
                     crate::PARAMETERS => parameters.restore(saved.state, warden, &store.budget),
+                    _ if crate::failed::id_in(id).is_some() => failed.restore(id, saved.state),
                     _ => sources.restore(id, saved.state),
                 };
                 window.entity_capacity =

@@ -10,6 +10,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use assize_wire::canary::{self, Canary};
+use assize_wire::outcome::Status;
 use assize_wire::{ShardId, Slot};
 
 use super::Shard;
@@ -353,7 +354,15 @@ impl Shard {
             self.slice.close_own(&mut self.warden);
         }
         self.waits = None;
-        self.clerk.handle_own(self.own.composer.finish(&self.rules, &plan));
+        let published = self.own.composer.finish(&self.rules, &plan);
+        let faults = self.counters.endings.of(Status::Fault);
+        if self.failed.is_changed_by(&published, faults, &self.rules)
+            && plan.stripe.versions.engine().keeps_failed_events()
+        {
+            self.save_failed_events_before(published.slot);
+            self.failed.handle_stripe(&plan.stripe, &published, &self.rules);
+        }
+        self.clerk.handle_own(published);
         plan.end(&mut self.own.spares);
     }
 }

@@ -13,7 +13,7 @@ use alloc::sync::Arc;
 use core::ops::Range;
 
 use assize_wire::canary::{self, Canary};
-use assize_wire::{ShardId, Slot};
+use assize_wire::{ShardId, Slot, StreamTime};
 
 use crate::limits::{ENTITY_CAPACITY_MAX, WINDOW_SLOTS_MAX};
 use crate::lsm::memtable::Entities;
@@ -23,6 +23,8 @@ use crate::{OrderedSlot, StripeBytes};
 pub(crate) struct Window {
     slots: VecDeque<SlotWork>,
     executed: Slot,
+    /// The stream time of that slot.
+    pub(crate) executed_time: StreamTime,
     /// So many of `slots` are examined, and so many are turned.
     examined: usize,
     turned: usize,
@@ -65,6 +67,7 @@ impl Window {
         Window {
             slots: VecDeque::new(),
             executed,
+            executed_time: StreamTime(0),
             examined: 0,
             turned: 0,
             events_chosen: 0,
@@ -173,6 +176,7 @@ impl Window {
         self.turned -= 1;
         self.examined -= 1;
         self.executed = work.slot();
+        self.executed_time = work.ordered.manifest.time;
         self.entities_executed = self
             .entities_executed
             .checked_add_signed(work.entities_change)

@@ -287,6 +287,16 @@ impl TimerIndex {
         }
     }
 
+    /// The first timers that this leader has fired in vain for some seconds, and when each was due (T5).
+    pub(crate) fn stuck(&self, store: &Store, rules: &Rules) -> Vec<(StreamTime, TimerTrouble)> {
+        let stuck = self.paused.iter().filter(|(_, record)| self.of_record[record].tries >= TRIES_TOLD);
+        let named = stuck.filter_map(|(due, record)| {
+            let (name, state) = store.entities.watched(*record)?;
+            Some((*due, TimerTrouble::of(name, state, false, rules)))
+        });
+        named.take(LISTED_MAX).collect()
+    }
+
     /// A timer that has had trouble since the last call.
     pub fn take_trouble(&mut self) -> Option<TimerTrouble> {
         self.domains.trouble.take()
@@ -370,6 +380,7 @@ impl Domains {
 }
 
 const LOADED_TOGETHER: usize = 512;
+const LISTED_MAX: usize = 1000;
 
 /// A timer that was fired is fired again after this long, if it is still due. A slot takes far less.
 const PAUSE_NS: u64 = 250_000_000;

@@ -542,6 +542,7 @@ impl Replica {
                 }
                 Output::Module(output) => self.modules.handle_output(output, &mut self.random),
                 Output::Scanned(ask, scanned) => self.modules.sweeper.handle_scanned(ask, scanned),
+                Output::FailedWork(..) => unreachable!("nobody asks"),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
                 Output::List(list) => {
                     trace!("replica {} adopts {:?}", self.shape.replica, list.summary());

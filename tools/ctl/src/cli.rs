@@ -12,6 +12,7 @@ use clap_complete::Shell;
 use crate::backup::slot;
 use crate::exit;
 pub use crate::remote::calls::CallsCommand;
+pub use crate::remote::failed::FailedCommand;
 pub use crate::remote::members::MembersCommand;
 
 /// Queries and operates a running cluster, and inspects a stopped replica.
@@ -48,10 +49,12 @@ pub enum Command {
     TransferLeadership(TransferLeadershipCommand),
     /// Switch to a newer engine version, once every replica's program has it
     Upgrade(UpgradeCommand),
-    /// Have every replica delete the files that hold the events so far. It takes at least one TTL
+    /// Have every replica delete the files that hold the events so far, failed ones too. It takes at least one TTL
     Purge(Where),
     /// Lists the calls to the outside, decides about parked ones, or lets those of a restored cluster leave
     Calls(CallsCommand),
+    /// Lists the events that have ended as `fault`, runs them again, or drops them
+    Failed(FailedCommand),
     /// Show or change the members and the parameters of a running cluster
     Members(MembersCommand),
     /// Format the disk of a new member, on its machine

@@ -128,6 +128,7 @@ fn carry_out(
         Command::Upgrade(command) => remote::upgrade(&command, printer),
         Command::Purge(at) => remote::purge(&at, printer),
         Command::Calls(command) => remote::calls::calls(&command, printer),
+        Command::Failed(command) => remote::failed::failed(&command, printer),
         Command::Members(command) => remote::members::members(&command, printer),
         Command::Join(command) => rejoin::join(&command, &domains, printer),
         Command::Latency(command) => remote::latency(&command, printer),

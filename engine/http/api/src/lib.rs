@@ -12,6 +12,7 @@
 mod cluster;
 mod entities;
 mod events;
+mod failed;
 mod modules;
 mod outcomes;
 mod problem;
@@ -29,6 +30,7 @@ pub use events::{
     AcceptedAnswer, CheckAnswer, CheckDetails, ClientPort, Encoded, EventAnswer, HASHED_KEY, MalformedEvent,
     Refusal, hashed_key,
 };
+pub use failed::{FailedEvent, FailedPage, Settled, StuckTimer};
 pub use modules::{LogLine, LogsAnswer, ModuleStatus, PublishAnswer};
 pub use outcomes::{Change, Outcome, TransactionPart};
 pub use problem::Problem;

@@ -35,6 +35,8 @@ pub fn schemas() -> Map<String, Value> {
     generator.subschema_for::<PurgeAnswer>();
     generator.subschema_for::<crate::QueryResult>();
     generator.subschema_for::<crate::PublishAnswer>();
+    generator.subschema_for::<crate::FailedPage>();
+    generator.subschema_for::<crate::Settled>();
     generator.take_definitions(true)
 }
 

@@ -307,6 +307,9 @@ pub struct ShardStatus {
     /// Those that wait for an operator.
     #[serde(default)]
     pub calls_parked: u64,
+    /// Events that have ended as `fault`, and wait for an operator.
+    #[serde(default)]
+    pub failed_events: u64,
 }
 
 /// One domain, over all shards.

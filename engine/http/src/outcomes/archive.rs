@@ -249,8 +249,10 @@ impl Archive {
                         let mut line =
                             line_of(&domains, (merged.time, time), position, (&outcome, part), touched, &by);
                         line.kind = domains.event_kind(&outcome, tag).map(Into::into);
-                        line.timer =
-                            (by.is_nobody() && self.routing.is_timer_key(outcome.key)).then_some(true);
+                        line.timer = (by.is_nobody()
+                            && line.domain.is_some()
+                            && self.routing.is_timer_key(outcome.key))
+                        .then_some(true);
                         if domains.fuel_gauge().is_some() && domains.is_catalog(outcome.domain) {
                             super::outcome_line::hide_catalog(&mut line);
                         }

@@ -8,6 +8,7 @@ use assize_domain::{
 };
 use assize_shards::{DomainCall, PanicGuard, Purpose};
 use assize_wire::event::Event;
+use assize_wire::failed::Order;
 use assize_wire::large::LARGE_RESPONSE_BYTES_MAX;
 use assize_wire::limits::EVENT_ENTITIES_MAX;
 use assize_wire::outcome::Status;
@@ -114,6 +115,9 @@ impl<'a> Validator<'a> {
     pub(super) fn event(&mut self, event: &Event<'_>, known: u64, reach: &mut Reach) -> Result<(), u16> {
         if event.domain() == ENGINE && event.number().is_some() {
             return self.command(event, known).map(|needed| *reach = needed);
+        }
+        if event.domain() == ENGINE && self.is_order(event) {
+            return Ok(());
         }
         self.of_domain(event, known, reach)?;
         if is_internal(self.internal, event.payload()) {
@@ -270,6 +274,16 @@ impl<'a> Validator<'a> {
             1 => Ok(ShardId(reach.homes.trailing_zeros() as u16)),
             _ => Err(ReachReason::SeveralHomes.number()),
         }
+    }
+
+    /// Whether it is an order about a failed event, stands alone, and fits a stripe.
+    #[cold]
+    fn is_order(&self, event: &Event<'_>) -> bool {
+        let fits = STRIPE_HEADER_BYTES + event.bytes().len() + RUN_BYTES_MAX <= self.limits.stripe_bytes;
+        self.logic.engine().keeps_failed_events()
+            && self.needs == Needs::Homes
+            && Order::of(event).is_some()
+            && fits
     }
 
     /// The same for a source's command, or a carrier.

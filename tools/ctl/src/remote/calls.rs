@@ -58,11 +58,8 @@ struct Named {
 pub(crate) fn calls(command: &CallsCommand, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let cluster = Cluster::at(&command.at)?;
     match &command.order {
-        Order::List { domain: Some(domain), parked } => list(&cluster, domain, *parked, printer)?,
-        Order::List { domain: None, parked } => {
-            for domain in cluster.read::<Status>("/v1/status")?.domains {
-                list(&cluster, &domain.name, *parked, printer)?;
-            }
+        Order::List { domain, parked } => {
+            list_of(&cluster, domain.as_deref(), *parked, |call| call, printer)?
         }
         Order::Retry(call) => {
             take_step(&cluster, call, json!({"step": "retry"}), "is not parked")?;
@@ -87,7 +84,20 @@ pub(crate) fn calls(command: &CallsCommand, printer: &mut Printer<'_>) -> Result
     Ok(Exit::Success)
 }
 
-fn list(cluster: &Cluster, domain: &str, only_parked: bool, printer: &mut Printer<'_>) -> Result<(), Ended> {
+/// Prints the calls of one domain, or of all. `line` makes a line of `--json` of each.
+pub(super) fn list_of(
+    cluster: &Cluster,
+    domain: Option<&str>,
+    only_parked: bool,
+    line: fn(Value) -> Value,
+    printer: &mut Printer<'_>,
+) -> Result<(), Ended> {
+    let Some(domain) = domain else {
+        let domains = cluster.read::<Status>("/v1/status")?.domains;
+        return domains
+            .iter()
+            .try_for_each(|it| list_of(cluster, Some(&it.name), only_parked, line, printer));
+    };
     let described = cluster.describe(domain)?;
     for kind in described["description"]["kinds"].as_array().into_iter().flatten() {
         let Some((name, to)) = kind["name"].as_str().zip(kind["call"]["to"].as_str()) else { continue };
@@ -99,8 +109,10 @@ fn list(cluster: &Cluster, domain: &str, only_parked: bool, printer: &mut Printe
                 let call = called(&entity, &state);
                 if !only_parked || state["progress"]["phase"] == "parked" {
                     let text = || format!("{domain} {} to {to}: {}", on_one_line(&call), in_words(&state));
-                    printer
-                        .answer(&json!({"domain": domain, "call": call, "to": to, "state": state}), text)?;
+                    printer.answer(
+                        &line(json!({"domain": domain, "call": call, "to": to, "state": state})),
+                        text,
+                    )?;
                 }
             }
             path = page.next.map(|from| format!("{first}&from={}", in_path(&from)));

@@ -13,6 +13,8 @@
 //! | `leadership.rs` | `transfer-leadership` |
 //! | `upgrade.rs` | `upgrade` |
 //! | `purge.rs` | `purge` |
+//! | `calls.rs` | `calls` |
+//! | `failed.rs` | `failed` |
 //! | `members/` | `members` |
 //! | `latency.rs` | `latency` |
 //! | `divergence.rs` | `divergence show` |
@@ -23,6 +25,7 @@ mod archive;
 pub(crate) mod calls;
 mod divergence;
 mod entity;
+pub(crate) mod failed;
 mod latency;
 mod leader;
 mod leadership;

@@ -14,29 +14,25 @@ use crate::print::Printer;
 pub(crate) fn purge(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended> {
     let cluster = Cluster::at(at)?;
     let seen: ClusterStatus = cluster.read("/v1/cluster")?;
-    let (mut left, mut slot, mut ttl_ms): (Vec<(u8, &str)>, u64, u64) = (Vec::new(), 0, 0);
+    let mut left: Vec<(u8, &str)> = Vec::new();
     for of in &seen.replicas {
         let address = if of.replica == seen.seen_by { Some(cluster.answered()) } else { of.http.as_deref() };
-        // What a peer has heard of it may be older than the caller's last event.
-        let told = address.and_then(|address| {
-            Some((address, cluster.document_of(address, "/v1/status", cluster.within).ok()?))
-        });
-        let (address, status) = told.ok_or_else(|| {
-            Ended::No(format!(
-                "replica {} is not reached by HTTP: start it, or remove it from the members",
-                of.replica
-            ))
-        })?;
-        let status: assize_api::Status = cluster.typed(&status)?;
-        (slot, ttl_ms) = (slot.max(status.slots.chosen), status.keys_live_ms);
-        left.push((of.replica, address));
+        left.push((of.replica, address.ok_or_else(|| unreached(of.replica))?));
     }
+    let (slot, ttl_ms) = newest_slot(&cluster, &left)?;
+    let dropped = super::failed::drop_through(&cluster, slot)?;
+    if dropped > 0 {
+        aside::say(format_args!("failed events that were dropped: {dropped}"));
+    }
+    // Checkpoints up to the last drop still have those events.
+    let (behind_drops, _) = newest_slot(&cluster, &left)?;
     aside::say(format_args!(
         "purging through slot {slot}. Retries need its outcomes for one TTL, which is {} s. If the TTL was \
          shortened lately, the old one counts",
         ttl_ms.div_ceil(1000)
     ));
-    let (order, began): (String, Instant) = (json!({"slot": slot}).to_string(), Instant::now());
+    let (order, began): (String, Instant) =
+        (json!({"slot": behind_drops.max(slot)}).to_string(), Instant::now());
     loop {
         for (replica, address) in std::mem::take(&mut left) {
             match cluster.post_to(address, "/v1/purge", order.as_bytes()) {
@@ -64,4 +60,19 @@ pub(crate) fn purge(at: &Where, printer: &mut Printer<'_>) -> Result<Exit, Ended
         // A replica tells of the end only when asked. Each question is a line in the audit log, so the pauses grow.
         std::thread::sleep((began.elapsed() / 10).clamp(Duration::from_millis(250), Duration::from_secs(60)));
     }
+}
+
+/// The highest slot that a member knows to be chosen, and the TTL in milliseconds. It asks each member, because what a
+/// peer has heard of it may be older than the caller's last event.
+fn newest_slot(cluster: &Cluster, members: &[(u8, &str)]) -> Result<(u64, u64), Ended> {
+    members.iter().try_fold((0, 0), |(slot, _), (replica, address)| {
+        let status =
+            cluster.document_of(address, "/v1/status", cluster.within).map_err(|_| unreached(*replica))?;
+        let status: assize_api::Status = cluster.typed(&status)?;
+        Ok((status.slots.chosen.max(slot), status.keys_live_ms))
+    })
+}
+
+fn unreached(replica: u8) -> Ended {
+    Ended::No(format!("replica {replica} is not reached by HTTP: start it, or remove it from the members"))
 }
