@@ -113,6 +113,17 @@ fn i3_a_refusal_counts_only_if_no_attempt_can_have_taken_effect() {
 }
 
 #[test]
+fn i4_an_operator_answers_a_call_whose_attempt_nobody_has_reported() {
+    let mut bank = Bank::new();
+    let answer = json!({"step": "answer", "answer": {"ok": {"id": "by hand"}}});
+    bank.attempt().unwrap();
+    assert_eq!(bank.order(answer.clone()), Err("not_due"));
+    bank.sandbox.pass_seconds(3);
+    bank.order(answer).unwrap();
+    assert_eq!((bank.books(), bank.attempt()), ([70, 1, 0], None));
+}
+
+#[test]
 fn i4_what_cannot_be_read_or_takes_23_hours_is_parked_for_an_operator() {
     for heard in [response(200, "<html>"), response(200, "{}"), response(307, RECEIPT)] {
         let mut bank = Bank::new();

@@ -1,5 +1,7 @@
 //! What each step does to a call's progress (I2 to I5). Logs depend on this, and on the times at its end.
 
+use assize_wire::canary::{self, Canary};
+
 use super::progress::{Phase, Record};
 use super::step::{Ending, Step};
 use crate::{Time, Uuid};
@@ -31,7 +33,9 @@ impl Record {
             Step::Retry if self.phase == Phase::Parked => {
                 Some(Record { phase: Phase::Waiting, since: Time(0), due: now, ..self })
             }
-            Step::Answer if matches!(self.phase, Phase::Parked | Phase::Waiting) => Some(self.answered(now)),
+            Step::Answer if is_due || matches!(self.phase, Phase::Parked | Phase::Waiting) => {
+                Some(self.answered(now))
+            }
             _ => None,
         }
     }
@@ -62,7 +66,9 @@ impl Record {
             _ if !is_awaited => None,
             Ending::NotTaken => Some(waiting),
             Ending::Unknown => Some(Record { in_doubt: true, ..waiting }),
-            Ending::Refused if !self.in_doubt => Some(self.answered(now)),
+            Ending::Refused if !self.in_doubt || canary::armed(Canary::DoubtForgotten) => {
+                Some(self.answered(now))
+            }
             _ => Some(Record { phase: Phase::Parked, in_doubt: true, ..self }),
         }
     }

@@ -72,7 +72,7 @@ pub(crate) fn calls(command: &CallsCommand, printer: &mut Printer<'_>) -> Result
                 &cluster,
                 call,
                 json!({"step": "answer", "answer": answer}),
-                "is under way, or has its answer",
+                "has its answer, or is under way: then try again when its timeout and its pause are over",
             )?;
             printer.answer(&json!({"answered": call.call}), || format!("{} has its answer", call.call))?;
         }
