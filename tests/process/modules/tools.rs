@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{event, publish, submit};
 use crate::ctl::{ctl, ctl_json};
 use crate::engine::Engine;
-use crate::faces::ask_until;
+use crate::faces::{ask, ask_until};
 use crate::site::{Settings, Site, assize, assize_load, assizectl, text};
 
 /// The documents of a command line that succeeds.
@@ -228,4 +228,18 @@ fn z36_status_names_a_module_with_the_interpreter_of_0_4() {
         r#"(data (i32.const 60000) "this is the interpreter alone: run `assize publish` in the folder")"#;
     publish(&engine, &Tally { items: words.to_owned(), ..Tally::times(1) });
     assert!(status().contains("warning: module tally: its interpreter compares"), "{}", status());
+}
+
+#[test]
+fn s35_a_large_file_with_an_internal_event_is_refused_whole() {
+    let site = Site::formatted(Settings::small());
+    let engine = site.start();
+    publish(&engine, &Tally::times(1).with_callers());
+    let file = beside(&site, "events.ndjson");
+    let adds = format!("{}\n", event("add", 1, 1)).repeat(1005);
+    fs::write(&file, format!("{adds}{}\n", event("drop", 1, 0))).unwrap();
+    let said = text(&ctl(&["submit", &file, "--http", &engine.http()], 2));
+    assert!(said.contains("1006") && said.contains("only the engine sends it"), "{said}");
+    assert_eq!(ask(&engine, "GET", "/v1/entities/tally/counter:1").status, 404);
+    engine.stop();
 }

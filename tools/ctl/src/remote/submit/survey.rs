@@ -1,6 +1,6 @@
 //! The first pass over a file: what it holds, before anybody is asked.
 
-use assize_domain::{DomainId, DomainRegistry, Payload};
+use assize_domain::{DomainId, DomainRegistry, EngineReason, Payload};
 use assize_tools::events::{
     BadLines, EncodedEvent, Encoder, EventFile, FileError, GivenEvent, Recounts, Spellings, too_large,
 };
@@ -90,6 +90,9 @@ impl Survey {
                 }
             };
             survey.unencoded += u64::from(event.payload.is_none());
+            if is_internal(&event, domains) {
+                survey.bad.add(event.place.line, EngineReason::Internal.words());
+            }
             if is_count {
                 survey.recounts.note(&event);
             }
@@ -126,6 +129,14 @@ impl Survey {
         spellings.add_twins(&mut survey.bad)?;
         Ok(survey)
     }
+}
+
+fn is_internal(event: &EncodedEvent<'_>, domains: &DomainRegistry) -> bool {
+    event.payload.is_some_and(|(domain, _, payload)| {
+        domains
+            .newest_of(domain)
+            .is_some_and(|known| assize_domain::is_internal(known.internal_events(), payload))
+    })
 }
 
 /// The bytes of a transaction's rows so far, and the entities that they name.
