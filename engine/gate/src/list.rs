@@ -64,7 +64,7 @@ impl AccessList {
         self
     }
 
-    /// An alarm for each right whose domain or event the cluster lacks, and nobody may publish.
+    /// An alarm for each right whose event its domain lacks, or whose domain is missing and nobody may publish it.
     pub(crate) fn misspelt(&self, domains: &DomainRegistry) -> Vec<String> {
         let all = || self.rights.iter().flat_map(|(by, rights)| rights.iter().map(move |right| (by, *right)));
         let may_come = |name: ModuleName| {
@@ -73,18 +73,19 @@ impl AccessList {
         let is_known =
             |name: ModuleName| domains.iter().any(|domain| ModuleName::of(domain.name()) == Some(name));
         let words = |(by, right): (&Submitter, Right)| {
-            let (domain, lacking) = match right {
-                Right::SubmitTo(name) | Right::ReadOf(name) | Right::FollowOf(name) if !is_known(name) => {
-                    (name, "domain")
+            let is_missing = |domain: ModuleName| !is_known(domain) && !may_come(domain);
+            let lacking = match right {
+                Right::SubmitTo(name) | Right::ReadOf(name) | Right::FollowOf(name) if is_missing(name) => {
+                    NO_DOMAIN
                 }
-                Right::SubmitEvent(name) if !is_known(name.domain()) => (name.domain(), "domain"),
-                Right::SubmitEvent(name) if !name.is_known(domains) => (name.domain(), "event"),
+                Right::SubmitEvent(name) if is_missing(name.domain()) => NO_DOMAIN,
+                Right::SubmitEvent(name) if is_known(name.domain()) && !name.is_known(domains) => "event",
                 _ => return None,
             };
-            let right = right.name(domains);
-            (!may_come(domain)).then(|| {
-                format!("the access list gives {by} `{right}`, but there is no such {lacking}, and nobody may publish it")
-            })
+            Some(format!(
+                "the access list gives {by} `{}`, but there is no such {lacking}",
+                right.name(domains)
+            ))
         };
         all().filter_map(words).collect()
     }
@@ -203,6 +204,8 @@ fn digest(text: &str) -> Option<String> {
     (digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit())).then_some(digits)
 }
 
+const NO_DOMAIN: &str = "domain, and nobody may publish it";
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -242,7 +245,7 @@ mod tests {
         let alarms = |may: &str| parse(&format!("a.may = [{may}]")).unwrap().misspelt(&domains).concat();
         assert_eq!(alarms("'submit inventory.adjust', 'read inventory', 'follow bank', 'publish bank'"), "");
         assert!(
-            alarms("'submit inventory.ajust'")
+            alarms("'submit inventory.ajust', 'publish *'")
                 .contains("`submit inventory.ajust`, but there is no such event")
         );
         for right in ["submit bank", "submit bank.open", "read bank", "follow bank"] {
