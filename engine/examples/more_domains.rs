@@ -1,9 +1,8 @@
 //! A program with two typed domains beside the bundled ones: what a running cluster is restarted with when a second
-//! application joins it. One is the template's bank. The other asks for wide states and wide events (D6),
+//! application joins it. One is a bank. The other asks for wide states and wide events (D6),
 //! and has a timer that never ends.
 
-#[path = "../template/src/lib.rs"]
-#[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
+#[path = "../../shards/kit/tests/typed/bank.rs"]
 mod bank;
 
 use assize_domain::DomainRegistry;

@@ -35,7 +35,7 @@ const MODULE: &[File] = &[
 ];
 /// Those of every program that holds the engine.
 const PROGRAM: &[File] = files!("template": "Cargo.toml", "clippy.toml", "src/main.rs",);
-const BANK: &[File] = files!("template": "src/lib.rs", "tests/logic.rs",);
+const BANK: &[File] = files!("template": "src/lib.rs", "src/payout.rs", "tests/logic.rs",);
 const LEDGER: &[File] = files!("ledger":
     "src/lib.rs",
     "src/accounts.rs",
@@ -69,7 +69,7 @@ overflow-checks = true
 /// Names that the crate, or the enum of its events, would share with something that it uses.
 const TAKEN: &str = "account alloc as assize assize-kafka assize-kit assize-typed async await box break build const \
     continue core crate data deps do dyn else entity enum err examples extern false final fn for gen hold id if impl in \
-    incremental let list logic loop macro match mod move mut none ok option override priv pub reason ref refusal rejection \
+    incremental let list logic loop macro match mod move mut none ok option override payout priv pub reason ref refusal rejection \
     result return sandbox self some static std struct super test text time trait true try tx type typed unsafe use \
     versions virtual where while yield";
 

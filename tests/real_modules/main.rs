@@ -6,9 +6,10 @@ mod depot;
 
 use std::collections::BTreeMap;
 
+use assize_domain::calls::{CALL_TAG, Heard};
 use assize_domain::notation::Draw;
 use assize_domain::reach::ReachReason;
-use assize_domain::{Domain, DomainRegistry, EntityId, StreamTime};
+use assize_domain::{Domain, DomainRegistry, EntityId, Payload, StreamTime};
 use assize_kit::{Books, Dice, Draft, Status};
 use assize_module::{Candidate, Runtime, STACK_BYTES};
 use assize_typed::{Logic, Typed};
@@ -40,6 +41,7 @@ fn compare<L: Logic>(module: &str, runtime: Runtime, sensible: fn(&mut Value)) -
     let mut states = BTreeMap::new();
     let mut changing = BTreeMap::new();
     let mut ended = Vec::new();
+    let mut refunds = 0;
     for at in 0..6000 {
         let now = StreamTime((1_800_000_000 + at) * 1_000_000_000);
         let mut draw =
@@ -49,7 +51,7 @@ fn compare<L: Logic>(module: &str, runtime: Runtime, sensible: fn(&mut Value)) -
             sensible(&mut event);
         }
         let mut payload = timers
-            .pop_if(|_| dice.once_in(40))
+            .pop_if(|_| dice.once_in(if domains[0].calls().is_some() { 4 } else { 40 }))
             .unwrap_or_else(|| notation.event_from_json(&event).unwrap())
             .bytes;
         if dice.once_in(8) {
@@ -61,6 +63,8 @@ fn compare<L: Logic>(module: &str, runtime: Runtime, sensible: fn(&mut Value)) -
         let sent = notation.event_to_json(1, &draft.payload).unwrap_or_default();
         assert_eq!(ending, of_module, "{sent}");
         ended.push((sent, ending.reason));
+        // Only the hook of a refused call changes two entities without being an event of the domain.
+        refunds += usize::from(draft.payload[0] >= CALL_TAG && ending.changes.len() == 2);
         assert_alike(domains, |it| it.notation().unwrap().tells_effect(&ending.response));
         if ending.status == Status::Applied && !ending.changes.is_empty() {
             *changing.entry(draft.payload[0]).or_insert(0) += 1;
@@ -70,18 +74,30 @@ fn compare<L: Logic>(module: &str, runtime: Runtime, sensible: fn(&mut Value)) -
                 assert_alike(domains, |it| it.notation().unwrap().owner(change.entity, state));
                 assert_alike(domains, |it| it.notation().unwrap().state_to_json(change.entity, state));
                 assert_alike(domains, |it| it.timers()?.due(change.entity, state));
-                timers.extend(assert_alike(domains, |it| it.timers()?.event(change.entity, state)));
+                let status = [200, 402, 500][dice.below(3) as usize];
+                timers.extend(assert_alike(domains, |it| next_step(it, change.entity, state, status)));
             }
             states.insert(change.entity, change.state);
         }
     }
     candidate.check_invariants();
+    assert!(refunds > 0 || domains[0].calls().is_none(), "no hook of a call has run");
     let states: BTreeMap<EntityId, &[u8]> =
         states.iter().filter_map(|(id, state)| Some((*id, state.as_deref()?))).collect();
     assert_eq!(domains[1].reach().map_or(Ok(()), |reach| reach.check(&states)), Ok(()));
     println!("{}: the events that have changed anything, by their first byte: {changing:?}", L::NAME);
     assert!(changing.values().filter(|count| **count >= 10).count() >= 6);
     ended
+}
+
+/// The event of a timer. For a call it is the step that a leader would take next, whose receiver gives this status.
+fn next_step(domain: &dyn Domain, entity: EntityId, state: &[u8], status: u16) -> Option<Payload> {
+    let event = domain.timers()?.event(entity, state);
+    match domain.calls().and_then(|calls| Some((calls, calls.request(entity, state)?))) {
+        Some((calls, request)) if request.attempt == 0 => Some(calls.attempt(entity, 0)),
+        Some((calls, request)) => Some(calls.report(&request, &Heard::Response { status, body: b"{}" })),
+        None => event,
+    }
 }
 
 #[track_caller]

@@ -10,7 +10,7 @@ import { snapshot } from "../assize/node/snapshot.js";
 import type bonus from "../bench/bonus.js";
 
 await test("the rules of the benchmarks build", async () => {
-    for (const name of ["orders", "metering", "bonus"]) {
+    for (const name of ["orders", "metering", "bonus", "payouts"]) {
         writeFileSync(`../../modules/${name}-typescript.wasm`, await snapshot(await bundle(`bench/${name}.ts`)));
     }
     const box = await sandbox<typeof bonus>("bench/bonus.ts");

@@ -36,3 +36,15 @@ await test("a_backfill_whose_function_fails_names_the_cause", async () => {
     await box.submit({ sign: { page: "1" } });
     await assert.rejects(box.sweep(), /function fails.*only an event has a time/s);
 });
+
+await test("i13_the_sandbox_keeps_a_fault_and_reruns_it_as_its_first_caller", async () => {
+    const box = await open();
+    await assert.rejects(box.as("early").submit({ sign: { page: "1" } }), /too early/);
+    const [failed] = await box.failed();
+    assert.deepEqual([failed?.events, failed?.by], [[{ sign: { page: "1" } }], "early"]);
+    assert.match(failed?.cause ?? "", /too early/);
+    await box.passSeconds(1);
+    await box.rerun(0);
+    assert.equal((await box.get("page", "1"))?.by, "early");
+    assert.deepEqual(await box.failed(), []);
+});

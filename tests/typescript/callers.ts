@@ -13,6 +13,7 @@ export default app.rules(
     {
         sign(tx, { page }) {
             tx.require(tx.caller !== "vandal", "unwelcome");
+            if (tx.caller === "early" && Date.now() === Date.parse("2027-01-15T08:00:00Z")) throw new Error("too early");
             tx.create(page, { by: tx.caller, until: tx.now + seconds(5) });
         },
         fade: (tx, { page }) => tx.update(page, (it) => Object.assign(it, { by: tx.caller, until: null })),

@@ -97,7 +97,7 @@ await test("z20_the_guide_leads_from_new_to_publish", async ({ signal }) => {
     save([["at: until", "at: until / 0n"]]);
     await dev.says(/is in force/);
     shell(`${functions} send taxi '{"reserve": {"hold": "taxi", "account": "alice", "amount": 1, "seconds": 1}}'`);
-    await dev.says(/fault: a timer has failed: RangeError.*, at src.rules.ts:45/);
+    await dev.says(/fault: a timer has failed: RangeError.*, at src.rules.ts:58/);
     save([["const Account", "no script"]]);
     await dev.says(/src.rules.ts:4:.*\n.*the build has failed/);
     const second = spawnSync("assize", ["dev", "--reset", "--http", port], { cwd: PROJECT, encoding: "utf8" });

@@ -38,7 +38,7 @@ fn the_page_has_the_files_of_the_template() {
         })
         .collect();
     let guide = read_page(MODULE_PAGE);
-    assert!(guide.lines().count() <= 200 && in_folder["src/lib.rs"].lines().count() <= 70, "keep both short");
+    assert!(guide.lines().count() <= 200 && in_folder["src/lib.rs"].lines().count() <= 76, "keep both short");
     for path in in_folder.keys().filter(|path| !path.starts_with("module/")) {
         assert!(page.contains(&format!("`{path}`")), "the page does not name {path}");
     }

@@ -257,7 +257,8 @@ impl Replica {
             }
             Output::HandOver { .. }
             | Output::Switch { .. }
-            | Output::Scanned(..) | Output::FailedWork(..)
+            | Output::Scanned(..)
+            | Output::FailedWork(..)
             | Output::CallsDue(_)
             | Output::Module(_)
             | Output::Purged { .. } => {}

@@ -8,6 +8,9 @@ use serde_json::json;
 
 use crate::counting::allocations;
 
+#[path = "../../../shards/kit/tests/typed/bank.rs"]
+mod bank;
+
 #[test]
 fn nothing_is_allocated_for_a_typed_event() {
     let bank = Typed::<bank::Bank>::of_version(1).unwrap();

@@ -1,7 +1,10 @@
-//! Accounts, and holds on their money that expire.
+//! Accounts, holds on their money that expire, and payouts.
 #![no_std]
 
+mod payout;
+
 use assize_typed::*;
+use payout::Payout;
 
 #[derive(Entity)]
 #[entity(kind = 1, id = Text<40>)]
@@ -17,19 +20,20 @@ pub struct Hold {
     until: Time,
 }
 
+#[rustfmt::skip]
 #[derive(Data)]
 pub enum Bank {
     Open { account: Id<Account> },
     Deposit { account: Id<Account>, amount: u64 },
     Transfer { from: Id<Account>, to: Id<Account>, amount: u64 },
     Reserve { hold: Id<Hold>, account: Id<Account>, amount: u64, seconds: u32 },
-    Release { hold: Id<Hold>, account: Id<Account> },
+    #[internal] Expire { hold: Id<Hold>, account: Id<Account> },
+    Withdraw { payout: Id<Payout>, account: Id<Account>, iban: Text<34>, amount: u64 },
 }
 
 #[derive(Reason)]
 pub enum Refusal {
     InsufficientFunds,
-    OtherAccount,
 }
 
 impl Logic for Bank {
@@ -50,10 +54,13 @@ impl Logic for Bank {
                 tx.create(hold, Hold { account, amount, until: tx.now().plus_seconds(seconds) })?;
                 debit(tx, account, amount)
             }
-            Bank::Release { hold, account } => {
+            Bank::Expire { hold, account } => {
                 let hold = tx.remove(hold)?;
-                require(hold.account == account, Refusal::OtherAccount)?;
                 tx.update(account, |a| a.balance += hold.amount)
+            }
+            Bank::Withdraw { payout, account, iban, amount } => {
+                tx.create(payout, Payout::new(account, iban, amount))?;
+                debit(tx, account, amount)
             }
         }
     }
@@ -65,5 +72,5 @@ fn debit(tx: &mut Tx, account: Id<Account>, amount: u64) -> Result<Account, Refu
 }
 
 fn expiry(id: Id<Hold>, hold: &Hold) -> Option<(Time, Bank)> {
-    Some((hold.until, Bank::Release { hold: id, account: hold.account }))
+    Some((hold.until, Bank::Expire { hold: id, account: hold.account }))
 }

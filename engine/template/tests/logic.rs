@@ -22,3 +22,15 @@ fn a_hold_keeps_money_until_it_expires() {
     assert_eq!(sandbox.get("account:alice")["balance"], 50);
     assert!(sandbox.get("hold:taxi").is_null());
 }
+
+#[test]
+fn a_refused_payout_comes_back() {
+    let mut sandbox = Sandbox::<Bank>::new();
+    sandbox.submit(r#"{"open": {"account": "alice"}}"#).unwrap();
+    sandbox.submit(r#"{"deposit": {"account": "alice", "amount": 50}}"#).unwrap();
+    let withdraw = r#"{"withdraw": {"payout": "rent", "account": "alice", "iban": "DE02", "amount": 30}}"#;
+    assert_eq!(sandbox.submit(withdraw).unwrap()["balance"], 20);
+    assert_eq!(sandbox.calls()[0]["body"]["iban"], "DE02");
+    sandbox.answer("payout:rent", 402, "no such account");
+    assert_eq!(sandbox.get("account:alice")["balance"], 50);
+}

@@ -1,9 +1,8 @@
-//! What a transfer costs in the template's bank, and in the same bank written by hand. `bench/run typed` counts it.
+//! What a transfer costs in the typed bank, and in the same bank written by hand. `bench/run typed` counts it.
 //!
 //! Usage: `transfers typed|by-hand ID_BYTES TIMES`
 
-#[path = "../../../engine/template/src/lib.rs"]
-#[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
+#[path = "../../kit/tests/typed/bank.rs"]
 mod bank;
 
 use std::hint::black_box;
@@ -23,7 +22,7 @@ fn main() {
         panic!("usage: transfers typed|by-hand ID_BYTES TIMES")
     };
     let [id_bytes, times]: [usize; 2] = [id_bytes, times].map(|number| number.parse().expect("a number"));
-    let typed: Typed<bank::Bank> = Typed::of_version(1).expect("the template");
+    let typed: Typed<bank::Bank> = Typed::of_version(1).expect("the bank");
     let [from, to]: [String; 2] = ["a", "b"].map(|letter| letter.repeat(id_bytes));
     let transfer = json!({"transfer": {"from": from, "to": to, "amount": 1}});
     let (payload, mut bytes) = (typed.event_from_json(&transfer).expect("an event"), Vec::new());

@@ -36,6 +36,7 @@ impl Logic for Guestbook {
 
     fn apply(self, tx: &mut Tx) -> Result<Option<Text<32>>, Refusal> {
         require(tx.caller() != Some("vandal"), Refusal::Unwelcome)?;
+        assert!(tx.caller() != Some("early") || tx.now().0 > 1_800_000_000_000_000_000, "too early");
         let by = tx.caller().map(|name| Text::truncated(format_args!("{name}")));
         match self {
             Guestbook::Sign { page } => {
@@ -93,4 +94,17 @@ fn s36_a_lock_keeps_the_callers_of_a_scenario() {
     assert_eq!(check(), Ok(()));
     std::fs::write(&path, locked.replace("by:vandal", "by:guest")).unwrap();
     assert!(check().unwrap_err().contains("has another outcome"));
+}
+
+#[test]
+fn i13_the_sandbox_keeps_a_fault_and_reruns_it_whole_as_its_first_caller() {
+    let mut book = Sandbox::<Guestbook>::new();
+    book.act_as(Some("early"));
+    let events = [r#"{"sign": {"page": 1}}"#, r#"{"sign": {"page": 2}}"#];
+    assert!(book.expect_fault(&events).contains("too early"));
+    book.act_as(Some("guest"));
+    assert_eq!((&book.failed()[0]["by"], book.get("page:1")), (&json!("early"), json!(null)));
+    book.pass_seconds(1);
+    assert_eq!(book.rerun(0), Ok(vec![json!("early"); 2]));
+    assert!(book.failed().is_empty());
 }

@@ -1,7 +1,5 @@
 //! Typed domains: their bytes and JSON, ids, timers, versions, the lock file, and mistakes that must not compile.
 
-#[path = "../../../../engine/template/src/lib.rs"]
-#[allow(unused_attributes, unreachable_pub, reason = "it is the root of another crate")]
 mod bank;
 mod beside;
 mod callers;

@@ -18,3 +18,13 @@ await test("a hold keeps money until it expires", async () => {
     assert.equal((await box.get("account", "alice"))?.balance, 50n);
     assert.equal(await box.get("hold", "taxi"), null);
 });
+
+await test("a refused payout comes back", async () => {
+    const box = await sandbox<typeof rules>();
+    await box.submit({ open: { account: "alice" } });
+    await box.submit({ deposit: { account: "alice", amount: 50n } });
+    assert.equal((await box.submit({ withdraw: { payout: "rent", account: "alice", iban: "DE02", amount: 30n } })).balance, 20n);
+    assert.equal((await box.calls())[0]?.body.iban, "DE02");
+    await box.answer("payout", "rent", { refused: { status: 402 } });
+    assert.equal((await box.get("account", "alice"))?.balance, 50n);
+});
