@@ -362,7 +362,8 @@ impl Shard {
     #[must_use]
     pub fn failed_work(&self, only: Option<u64>) -> FailedWork {
         let (events, causes) = self.failed.find(only);
-        let deadline = StreamTime(self.window.executed_time.0.saturating_add(self.key_lifetime().ttl_ns));
+        let ttl_ns = self.key_lifetime().ttl_ns << u32::from(canary::armed(Canary::RerunOutlastsKey));
+        let deadline = StreamTime(self.window.executed_time.0.saturating_add(ttl_ns));
         let stuck_timers =
             if only.is_none() { self.timers.stuck(&self.store, &self.rules) } else { Vec::new() };
         FailedWork { slot: self.executed(), deadline, events, causes, stuck_timers }

@@ -49,6 +49,10 @@ pub struct LeftCheckpoint {
     pub balances: BTreeMap<u128, u64>,
     /// The catalog in it, and the entities of modules.
     pub(crate) modules: States,
+    /// The entities of the domain with calls.
+    pub(crate) payouts: crate::calls::model::States,
+    /// By id, the stored bytes of each failed event.
+    pub(crate) failed: BTreeMap<u64, Vec<u8>>,
     /// Where stored outcomes lie.
     pub outcomes: OutcomeIndex,
 }
@@ -65,6 +69,13 @@ impl LeftCheckpoint {
                 let (entity, _, after) = SavedEntity::parse(rest).unwrap();
                 rest = after;
                 if entity.domain == assize_wire::version::ENGINE {
+                    if entity.id.0 >> 120 == 1 {
+                        left.failed.entry(entity.id.0 as u64).or_default().extend(entity.state);
+                    }
+                    continue;
+                }
+                if crate::calls::is_of_payouts(entity.domain) {
+                    left.payouts.insert(entity.id, entity.state.to_vec());
                     continue;
                 }
                 if is_of_modules(entity.domain) {

@@ -6,6 +6,7 @@
 
 pub mod bank;
 mod boot;
+mod calls;
 pub mod checkers;
 pub mod cluster;
 pub mod disk;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use assize_domain::{EngineReason, StreamTime};
 use assize_wire::event::Event;
+use assize_wire::failed::Order;
 use assize_wire::members::Parameters;
 use assize_wire::outcome::{Origin, Outcome, Status};
 use assize_wire::source::{SweepNote, carried};
@@ -18,6 +19,9 @@ use assize_wire::{
 };
 
 use crate::bank::{BANK, INSUFFICIENT, NEXT_VERSION, NO_ACCOUNT, NOT_DUE, Op, UNREADABLE, VERSION, due_at};
+use crate::calls::failed::{Logged, ModelFailed};
+use crate::calls::is_of_payouts;
+use crate::calls::model::ModelPayouts;
 use crate::left::LoggedSlot;
 use crate::model_sources::ModelSources;
 use crate::model_transactions::Line;
@@ -77,6 +81,8 @@ pub struct Model {
     pub(crate) warden: Vec<Warden>,
     sources: ModelSources,
     pub(crate) modules: ModelModules,
+    pub(crate) payouts: ModelPayouts,
+    pub(crate) failed: ModelFailed,
     /// In a stripe that asks: whether a key has met a full slice (W13).
     is_cut: Option<bool>,
     /// By account the stripes that changed it, ascending.
@@ -140,6 +146,8 @@ impl Model {
             warden: (0..shards).map(|_| Warden::default()).collect(),
             sources: ModelSources::default(),
             modules: ModelModules::default(),
+            payouts: ModelPayouts::default(),
+            failed: ModelFailed::default(),
             is_cut: None,
             changed: HashMap::new(),
             balances: Arc::default(),
@@ -334,7 +342,9 @@ impl Model {
                     self.engine
                 );
                 let count = u32::from_le_bytes(event.payload().try_into().unwrap()) as usize;
-                let lines = self.transact(&events[index..=index + count], by, time, position);
+                let events = &events[index..=index + count];
+                let lines = self.transact(events, by, time, position);
+                self.note_failed(&Logged { events, by, position, time }, &lines[0].ended);
                 for (index, Line { ended, domain, changes }) in (position.index..).zip(lines) {
                     let from: usize = outcomes.len();
                     crate::model_transactions::encode(&ended, domain, (index, origin(&ended)), &mut outcomes);
@@ -350,6 +360,7 @@ impl Model {
                 Some(inner) => self.carry((event, inner), by, time, position),
                 None => (event, self.submit(&event, by, time, position)),
             };
+            self.note_failed(&Logged { events: &[event], by, position, time }, &ended);
             let duplicate = ended.status == Status::Duplicate && event.number().is_none();
             let mut encoded = Vec::new();
             Outcome {
@@ -387,11 +398,19 @@ impl Model {
         );
     }
 
+    fn note_failed(&mut self, logged: &Logged<'_>, ended: &Ended) {
+        if self.engine >= EngineVersion::V10.0 {
+            self.failed.note(logged, ended, self.agreed.routing);
+        }
+    }
+
     /// What the Arbiter digests of the last event's changes. The model of modules keeps its own.
     pub(crate) fn digest(&mut self, domain: DomainId, changes: &Changes) -> Vec<u8> {
         let mut digested = Vec::new();
         if is_of_modules(domain) {
             self.modules.digest_changes(domain, &mut digested);
+        } else if is_of_payouts(domain) {
+            self.payouts.digest_changes(&mut digested);
         } else {
             digest_changes(&mut digested, changes, self.reaches());
         }
@@ -427,8 +446,8 @@ impl Model {
                 false => nothing(Status::Conflict, 0),
             };
         }
-        if is_of_modules(event.domain()) {
-            return (self.submit_to_module(event, by, position), Vec::new());
+        if is_of_modules(event.domain()) || is_of_payouts(event.domain()) || Order::of(event).is_some() {
+            return (self.submit_beside_bank(event, by, position), Vec::new());
         }
         if (event.domain(), event.version()) != (BANK, VERSION) {
             return nothing(Status::Invalid, EngineReason::UnknownDomain as u16);
@@ -456,15 +475,17 @@ impl Model {
         event.deadline().0 <= time || event.deadline().0 > time + self.agreed.ttl_ns
     }
 
-    /// An event with a new key, of a module or of the catalog.
-    fn submit_to_module(&mut self, event: &Event<'_>, by: Submitter, position: Position) -> Ended {
+    /// An event with a new key, of another domain, or an order about a failed event.
+    fn submit_beside_bank(&mut self, event: &Event<'_>, by: Submitter, position: Position) -> Ended {
         self.modules.note_event();
         let key = event.key().0;
         if self.is_expired(event, self.time()) {
             return ended(key, Status::Expired, 0, position, &[]);
         }
-        let is_full = self.is_full(key, !is_leaders_own(event));
-        if is_full && !is_leaders_own(event) {
+        let is_hook = is_of_payouts(event.domain()) && self.agreed.routing.is_timer_key(event.key());
+        let needs_place = !is_leaders_own(event) && !is_hook;
+        let is_full = self.is_full(key, needs_place);
+        if is_full && needs_place {
             return ended(key, Status::Full, 0, position, &[]);
         }
         let (ended, _) = self.apply_event(key, event, position);
@@ -481,6 +502,13 @@ impl Model {
         event: &Event<'_>,
         position: Position,
     ) -> (Ended, Changes) {
+        if event.domain() == ENGINE {
+            return (ended(key, Status::Applied, 0, position, &[]), Vec::new());
+        }
+        if is_of_payouts(event.domain()) {
+            let ending = self.payouts.apply(event, position.slot, self.time());
+            return (ended(key, ending.status, ending.reason, position, &ending.response), Vec::new());
+        }
         if !is_of_modules(event.domain()) {
             return self.apply(key, &Op::decode(event.payload()).unwrap(), position);
         }

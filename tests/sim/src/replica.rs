@@ -254,6 +254,9 @@ pub struct Replica {
     pub purges: Purges,
     pub(crate) orders: Orders,
     pub(crate) modules: Shell,
+    /// What its cores have told the shell about calls and failed events.
+    pub(crate) calls_due: Vec<assize_node::DueCall>,
+    pub(crate) failed_work: Vec<assize_node::FailedWork>,
     /// It has said that its newest list has dropped it (M18).
     pub removed: bool,
     /// It is no member, and never starts again.
@@ -323,6 +326,8 @@ impl Replica {
             purges: Purges::default(),
             orders: Orders::default(),
             modules: Shell::default(),
+            calls_due: Vec::new(),
+            failed_work: Vec::new(),
             removed: false,
             retired: false,
         }
@@ -525,7 +530,6 @@ impl Replica {
                     self.give_slots();
                 }
                 // Nobody measures here, or reads outcomes from outside.
-                Output::CallsDue(calls) => unreachable!("no simulated domain has calls: {calls:?}"),
                 Output::Measure | Output::GiveUpOutcomes => {}
                 Output::Listen => self.listening[core] = true,
                 Output::Serving => self.serving[core] = true,
@@ -542,7 +546,8 @@ impl Replica {
                 }
                 Output::Module(output) => self.modules.handle_output(output, &mut self.random),
                 Output::Scanned(ask, scanned) => self.modules.sweeper.handle_scanned(ask, scanned),
-                Output::FailedWork(..) => unreachable!("nobody asks"),
+                Output::CallsDue(calls) => self.calls_due.extend(calls),
+                Output::FailedWork(_, work) => self.failed_work.push(*work),
                 Output::Switch { ask, end } => self.told_switch(ask, &end),
                 Output::List(list) => {
                     trace!("replica {} adopts {:?}", self.shape.replica, list.summary());

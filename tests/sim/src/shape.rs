@@ -30,6 +30,8 @@ use crate::seeds::silently;
 pub const CLUSTER: ClusterId = ClusterId(77);
 /// Seeds the checksums of the records of replica 0; the others' follow.
 const RECORD_KEY: u128 = 3;
+/// Keys the hashes of bodies.
+pub(crate) const BODY_SEED: u64 = 11;
 /// How long a key is live where nothing else is said, longer than any run takes.
 pub const TTL_NS: u64 = 2_000_000_000;
 /// Wall time at the start, in nanoseconds.
@@ -122,6 +124,8 @@ pub struct Shape {
     pub has_timers: bool,
     /// Whether the bank's next version reaches.
     pub reaches: bool,
+    /// Whether its program has the domain with calls, and tells the causes of faults.
+    pub has_calls: bool,
     /// The versions of the engine that its program has (V1).
     pub speaks: Speaks,
 }
@@ -191,6 +195,7 @@ impl Shape {
             scrub_every_ns: None,
             leap_hold_ns: 0,
             has_timers: false,
+            has_calls: false,
             reaches: false,
             speaks: Speaks::THIS,
         }
@@ -298,11 +303,24 @@ impl Shape {
     }
 }
 
-struct Guard;
+struct Guard {
+    /// Each replica words the cause of a fault in its own way.
+    cause: Option<String>,
+}
+
+impl Guard {
+    fn of(shape: &Shape) -> Arc<Guard> {
+        Arc::new(Guard { cause: shape.has_calls.then(|| format!("as replica {} has seen", shape.replica)) })
+    }
+}
 
 impl PanicGuard for Guard {
     fn run(&self, body: &mut dyn FnMut()) -> bool {
         silently(body).is_some()
+    }
+
+    fn take_cause(&self, _: assize_wire::Slot, _: assize_wire::EventKey) -> Option<String> {
+        self.cause.clone()
     }
 }
 
@@ -324,9 +342,13 @@ pub(crate) fn program_of(
 ) -> (Arc<DomainRegistry>, LogicVersions, LogicVersions) {
     let mut first: LogicVersions = [bank_logic(VERSION)].into_iter().collect();
     first.set(LogicVersion { domain: ENGINE, version: shape.agreed().engine.0 });
+    let mut domains = DomainRegistry::new();
+    if shape.has_calls {
+        domains.register(crate::calls::payouts()).unwrap();
+        domains.versions().for_each(|version| first.set(version));
+    }
     let part = recovered.checkpoint.as_ref().and_then(|checkpoint| checkpoint.parts.first());
     let logic = part.map_or(first, |part| part.head.logic);
-    let mut domains = DomainRegistry::new();
     let mut register = |bank: Bank| match shape.has_timers {
         has_timers if shape.reaches && bank.0 == NEXT_VERSION => {
             domains.register(crate::reaching_bank::ReachingBank { has_timers }).unwrap()
@@ -349,7 +371,7 @@ fn shard_config(shape: &Shape, shard: ShardId, logic: LogicVersions) -> ShardCon
         replica: shape.replica,
         members: shape.first_members(),
         routing: shape.routing(),
-        body_seed: 11,
+        body_seed: BODY_SEED,
         ttl_ns: shape.ttl_ns,
         warden_capacity: shape.warden_capacity,
         entity_capacity: shape.entity_capacity,
@@ -373,7 +395,7 @@ pub fn build_core(
     let mut shard = |shard: &ShardId| {
         // As in the engine, a shard learns here that its states may be wider than its records.
         let config = shard_config(shape, *shard, if domains.meets_modules(&logic) { logic } else { first });
-        let (domains, guard) = (Arc::clone(&domains), Arc::new(Guard));
+        let (domains, guard) = (Arc::clone(&domains), Guard::of(shape));
         let checkpoint = recovered.checkpoint.as_ref();
         restore_shard(device, shape.identity(LogId(0)), checkpoint, config, domains, guard).unwrap()
     };
@@ -438,7 +460,7 @@ pub fn build_core(
         }),
         federation: federation(shape, id, &layout, superblock, &domains, newest_engine(recovered, logic)),
         domains,
-        guard: Arc::new(Guard),
+        guard: Guard::of(shape),
         logic,
         keys_together: shape.keys_together,
         step_events: shape.step_events,

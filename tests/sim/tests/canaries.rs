@@ -133,6 +133,11 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::SweepPlaceForgotten, Script(|seed| World::beside_a_stuck_sweep(seed, Mishap::Kill)), 0, "sweeps"),
     (Canary::SweepPlaceForgotten, Drawn(Kind::Sweeps), 0, "sweeps"),
     (Canary::FailedStepTaken, Script(|seed| World::beside_a_stuck_sweep(seed, Mishap::Kill)), 0, "outputs, sweeps"),
+    (Canary::DoubtForgotten, Drawn(Kind::Calls), 0, "calls"),
+    (Canary::HookRunsAgain, Drawn(Kind::Calls), 0, "calls"),
+    (Canary::RerunOutlastsKey, Drawn(Kind::Calls), 0, "failed"),
+    (Canary::RerunStaysKept, Drawn(Kind::Calls), 0, "failed, checkpoint"),
+    (Canary::FailedNotRestored, Drawn(Kind::Calls), 2, "failed, checkpoint"),
     (Canary::TimersNotRebuilt, Script(World::beside_a_stuck_timer), 0, "liveness"),
     (Canary::OneShardFired, Script(World::beside_a_stuck_timer), 0, "liveness"),
     (Canary::FiredUnchecked, Script(World::beside_a_stuck_timer), 0, "outputs"),
@@ -227,6 +232,9 @@ fn provoke(canary: Canary, mut options: ClusterOptions) -> ClusterOptions {
     }
     if canary == Canary::QueriesWithoutPause {
         options.shapes.iter_mut().for_each(|shape| shape.reads.connection_bytes = usize::MAX / 2);
+    }
+    if canary == Canary::RerunOutlastsKey {
+        options.shapes.iter_mut().for_each(|shape| shape.ttl_ns = 100_000_000);
     }
     if canary == Canary::OwnClock {
         (options.faults.skew_one_in, options.faults.skew_ns) = (300, 5_000_000_000);

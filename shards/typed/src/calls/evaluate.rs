@@ -6,6 +6,7 @@ use assize_domain::calls::PARKED;
 use assize_domain::reach::{CHANGE_BYTES, Scope, View};
 use assize_domain::{EntityId, Payload, StreamTime, Verdict};
 use assize_wire::Hash;
+use assize_wire::canary::{self, Canary};
 
 use super::progress::{Phase, Record};
 use super::step::{CallEvent, Step, call_kind};
@@ -112,7 +113,9 @@ impl<L: Rules> CallsOf<'_, L> {
     /// The call goes first, so the hook may create the next one under the same id.
     fn run_hook(&self, event: &CallEvent<'_>, state: &[u8], key: Uuid, now: Time, view: View<'_>) -> Verdict {
         let CallEvent { kind, entity, .. } = *event;
-        view.remove(entity);
+        if !canary::armed(Canary::HookRunsAgain) {
+            view.remove(entity);
+        }
         if !has_hook(kind) {
             return Verdict::Applied;
         }

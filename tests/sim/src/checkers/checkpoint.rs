@@ -17,6 +17,13 @@ pub(super) fn left(left: &LeftCheckpoint, recorder: &Recorder, model: &Model) {
     );
     let has_modules = left.modules == *model.modules.states_after(*slot);
     hold!("checkpoint", has_modules, "Z6: after slot {slot} it has other modules or counters than the log");
+    hold!(
+        "checkpoint",
+        left.payouts == model.payouts.states_after(*slot),
+        "after slot {slot} it has other calls"
+    );
+    let failed = model.failed.kept_after(*slot).into_iter().map(|(id, event)| (id, event.encode()));
+    hold!("checkpoint", failed.eq(left.failed.clone()), "I10: after slot {slot} it has other failed events");
     let below = &recorder.slots()[..slot.0 as usize];
     let live =
         below.iter().rev().take_while(|logged| logged.ordered.manifest.time.0 > model.expired_through(*slot));

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use assize_wire::failed::Order;
 use assize_wire::outcome::{Outcome, Status};
 use assize_wire::source::SweepNote;
 use assize_wire::stripe::Stripe;
@@ -11,6 +12,7 @@ use assize_wire::{Position, ShardId, Slot};
 
 use super::hold;
 use crate::bank::Op;
+use crate::calls::is_of_payouts;
 use crate::left::LoggedSlot;
 use crate::model::{Ended, Model};
 use crate::modules::model::is_leaders_own;
@@ -44,9 +46,13 @@ impl ExactlyOnce {
                 // `timers.rs` bounds these.
                 let is_timer: bool =
                     by.is_nobody() && matches!(Op::decode(event.payload()), Some(Op::Mature { .. }));
+                let is_hook_or_cause = (is_of_payouts(event.domain()) || Order::of(&event).is_some())
+                    && model.agreed.routing.is_timer_key(event.key());
                 hold!(
                     "exactly once",
-                    left.is_some() || is_timer || by.is_nobody() && is_leaders_own(&event),
+                    left.is_some()
+                        || is_timer
+                        || by.is_nobody() && (is_leaders_own(&event) || is_hook_or_cause),
                     "more often in the log than submitted: {position:?}"
                 );
                 left.into_iter().for_each(|left| *left -= 1);

@@ -168,9 +168,9 @@ impl ClusterWorld {
         author.ask(&mut self.cluster.replicas[at], back.map_or(Wanted::Edition(edition), Wanted::BackFrom));
     }
 
-    /// Whether clients should wait. A publish takes seven slots in a row, and each of them waits behind their events.
+    /// Whether clients should wait. A publish or a call takes several slots, and each waits behind their events.
     pub(super) fn crowds_author(&self) -> bool {
-        self.author.is_some() && self.clients.events_under_way() > EVENTS_UNDER_WAY
+        (self.author.is_some() || self.caller.is_some()) && self.clients.events_under_way() > EVENTS_UNDER_WAY
     }
 
     /// Perhaps a leader goes down, hands over or stands still while it switches or sweeps.

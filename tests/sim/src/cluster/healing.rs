@@ -303,7 +303,8 @@ impl ClusterWorld {
         world.run_until_acting("more checkpoints", 400_000, |world| {
             world.cluster.replicas[0].seen.checkpoints >= checkpoints
         });
-        world.finish();
+        // If it has fallen far behind, it copies a checkpoint, which the hung log must take.
+        world.finish_without(Some(2));
         world.lose_runs_of_two();
         world.await_a_quarantine();
         world.cluster.replicas[2].disk.stuck_log = None;

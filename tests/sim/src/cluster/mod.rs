@@ -11,6 +11,7 @@
 //! | `flooders.rs` | clients that send reads and queries without waiting |
 //! | `library.rs` | a program that uses the client library |
 //! | `author.rs` | an author who publishes modules |
+//! | `caller.rs` | the thread that makes calls, and an operator who reruns failed events |
 //! | `sweeps.rs` | the entities that those modules sweep, and clients that mend them |
 //! | `sweep_cases.rs` | one mishap in the middle of a sweep |
 //! | `world.rs` | all of it with the checkers: [`ClusterWorld`] |
@@ -30,6 +31,7 @@
 //! | `runner.rs` | one seed, and what became of it |
 
 mod author;
+mod caller;
 mod clients;
 mod decay;
 mod depose;

@@ -130,6 +130,23 @@ impl ClusterOptions {
     #[must_use]
     pub fn with_modules(mut self, random: &mut Random) -> ClusterOptions {
         self.publish_one_in = Some([20, 60, 200][random.below(3) as usize]);
+        self.with_lighter_load(random)
+    }
+
+    /// The same with a domain that has calls, and with an operator who reruns failed events.
+    #[must_use]
+    pub fn with_calls(mut self, random: &mut Random) -> ClusterOptions {
+        for shape in &mut self.shapes {
+            shape.has_calls = true;
+            // The model does not count that domain's entities.
+            shape.entity_capacity = shape.entity_capacity.max(1000);
+        }
+        // A pause between two attempts would last until the clocks have caught up with stream time.
+        self.faults.all_ahead_one_in = 0;
+        self.with_lighter_load(random)
+    }
+
+    fn with_lighter_load(mut self, random: &mut Random) -> ClusterOptions {
         for shape in &mut self.shapes {
             shape.lock = EngineVersion::NEWEST;
             shape.stripe_events = shape.stripe_events.max(8);

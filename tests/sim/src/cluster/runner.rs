@@ -48,6 +48,8 @@ pub enum Kind {
     Modules,
     /// The same with sweeps, indexes and transactions.
     Sweeps,
+    /// A cluster that calls a receiver, and whose operator reruns failed events.
+    Calls,
     /// A single replica, and everything at once.
     SingleSwarm,
     /// The same without faults.
@@ -62,7 +64,7 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, as they are named on the command line.
-    pub const NAMED: [(Kind, &str); 22] = [
+    pub const NAMED: [(Kind, &str); 23] = [
         (Kind::Swarm, "cluster"),
         (Kind::Load, "cluster-load"),
         (Kind::Checkpoints, "cluster-checkpoints"),
@@ -80,6 +82,7 @@ impl Kind {
         (Kind::History, "history"),
         (Kind::Modules, "modules"),
         (Kind::Sweeps, "sweeps"),
+        (Kind::Calls, "calls"),
         (Kind::SingleSwarm, "swarm"),
         (Kind::SingleLoad, "load"),
         (Kind::SingleCrash, "crash"),
@@ -199,6 +202,10 @@ pub struct Summary {
     pub sweep_events: u64,
     /// Those that were rejected.
     pub sweep_events_rejected: u64,
+    /// Calls that the receiver has paid.
+    pub payments: u64,
+    /// Reruns and drops of failed events that the log has decided.
+    pub settled: u64,
     /// Virtual time, in milliseconds.
     pub milliseconds: u64,
 }
@@ -298,6 +305,8 @@ impl Summary {
             sweeps: world.checkers.sweeps.complete(),
             sweep_events: world.checkers.sweeps.applied,
             sweep_events_rejected: world.checkers.sweeps.rejected,
+            payments: world.caller.as_ref().map_or(0, |caller| caller.receiver.payments()),
+            settled: world.checkers.model.failed.settled,
             milliseconds: world.cluster.now_ns / 1_000_000,
         }
     }
@@ -341,6 +350,8 @@ impl Summary {
             sweeps: self.sweeps + other.sweeps,
             sweep_events: self.sweep_events + other.sweep_events,
             sweep_events_rejected: self.sweep_events_rejected + other.sweep_events_rejected,
+            payments: self.payments + other.payments,
+            settled: self.settled + other.settled,
             milliseconds: self.milliseconds + other.milliseconds,
         }
     }

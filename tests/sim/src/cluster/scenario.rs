@@ -22,6 +22,9 @@ pub fn options(seed: u64, kind: Kind) -> ClusterOptions {
     if kind == Kind::Sweeps {
         return with_sweeps(seed);
     }
+    if kind == Kind::Calls {
+        return with_calls(seed);
+    }
     if kind == Kind::OldData {
         let kind = [Kind::Checkpoints, Kind::Swarm, Kind::RejoinCheckpoints][seed as usize % 3];
         return options(seed, kind).with_old_data(&mut Random(seed ^ 0x01d0_da7a));
@@ -89,6 +92,14 @@ fn with_sweeps(seed: u64) -> ClusterOptions {
     let drawn = [seed, random.next_u64()].map(|of| options(of, kind));
     let options = drawn[usize::from(drawn[0].replicas > 3)].with_sweeps(&mut random);
     if random.below(2) == 0 { options.with_budgets(&mut random) } else { options }
+}
+
+fn with_calls(seed: u64) -> ClusterOptions {
+    let mut random = Random(seed ^ 0x00ca_1150);
+    let kinds = [Kind::Checkpoints, Kind::RejoinCheckpoints, Kind::Swarm, Kind::Transactions];
+    let drawn = [seed, random.next_u64()].map(|of| options(of, kinds[seed as usize % kinds.len()]));
+    let options = drawn[usize::from(drawn[0].replicas > 3)].with_calls(&mut random);
+    if random.below(3) == 0 { options.with_budgets(&mut random) } else { options }
 }
 
 /// Those of a kind that builds on no other.
@@ -168,7 +179,7 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     let first_step = if options.sweeps { world.cluster.steps } else { 0 };
     let mut copy = None;
     // A change of the members takes several lists, and a new machine its checkpoint. A publish takes many slots.
-    let steps = if options.publish_one_in.is_some() {
+    let steps = if options.publish_one_in.is_some() || options.shapes[0].has_calls {
         3 * steps
     } else if options.members.is_some() {
         2 * steps
@@ -186,6 +197,7 @@ pub fn run(options: &ClusterOptions, seed: u64, steps: u64) -> ClusterWorld {
     }
     world.calm();
     world.finish();
+    world.finish_calls();
     if options.publish_one_in.is_some() {
         world.publish_one_more();
         if options.sweeps {

@@ -7,6 +7,7 @@ use assize_wire::outcome::Status;
 
 use super::Cluster;
 use super::author::Author;
+use super::caller::Caller;
 use super::clients::Clients;
 use super::faults::Faults;
 use super::flooders::Flooders;
@@ -33,6 +34,7 @@ pub struct ClusterWorld {
     pub(super) senders: Option<Senders>,
     pub(super) flooders: Option<Flooders>,
     pub(super) author: Option<Author>,
+    pub(super) caller: Option<Caller>,
     pub(super) faults: Faults,
     pub(super) operator: Option<Box<Operator>>,
     marks: Vec<assize_consensus::Watermarks>,
@@ -63,6 +65,7 @@ impl ClusterWorld {
             senders: options.senders.then(|| Senders::new(seed)),
             flooders: options.floods.then(|| Flooders::new(mix.accounts, seed)),
             author: options.publish_one_in.map(|one_in| Author::new(one_in, options.sweeps, seed)),
+            caller: shape.has_calls.then(|| Caller::new(seed)),
             faults: Faults::new(options.faults, replicas, options.spoiler, seed),
             operator: Operator::new(options),
             marks: vec![assize_consensus::Watermarks::default(); IDS_MAX],
@@ -112,6 +115,9 @@ impl ClusterWorld {
         }
         if let Some(flooders) = &mut self.flooders {
             flooders.act(&mut self.cluster, &self.checkers);
+        }
+        if let Some(caller) = &mut self.caller {
+            caller.act(&mut self.cluster, &mut self.checkers);
         }
         self.perhaps_publish();
         self.perhaps_thaw();

@@ -403,7 +403,7 @@ fn agreed(shape: &Shape) -> Agreed {
         clock_skew_ns_max: shape.clock_skew_ns,
         clock_rate_error_ppm_max: shape.leases.clock_rate_error_ppm,
         routing_seed: shape.routing().seed,
-        body_seed: 11,
+        body_seed: crate::shape::BODY_SEED,
         domains: Vec::new(),
     }
 }

@@ -101,6 +101,14 @@ fn z7_each_event_meets_the_module_of_its_slot_whatever_goes_wrong() {
     });
 }
 
+/// I1 to I5, I10 to I13: hooks apply once, and so do reruns, whatever goes wrong.
+#[test]
+fn i5_the_accounts_agree_with_the_receiver_whatever_goes_wrong() {
+    run(Kind::Calls, 0..12, |met, share| {
+        met.payments * share > 30 && met.settled * share > 10 && met.downs > 0
+    });
+}
+
 /// T1 to T5.
 #[test]
 fn a_timer_that_stays_due_pauses_and_is_named_while_the_others_fire() {
