@@ -33,12 +33,17 @@ pub(crate) fn ask(engine: &Engine, method: &str, path: &str) -> Answer {
 }
 
 pub(crate) fn ask_with(engine: &Engine, method: &str, path: &str, headers: &str, body: &str) -> Answer {
+    read_answer(&mut send(engine, method, path, headers, body))
+}
+
+/// Sends a request, and does not wait for its answer.
+pub(crate) fn send(engine: &Engine, method: &str, path: &str, headers: &str, body: &str) -> TcpStream {
     let mut stream = TcpStream::connect(engine.http()).expect("a connection");
     stream.set_read_timeout(Some(DEADLINE)).expect("a time limit");
     let length = body.len();
     let head = format!("{method} {path} HTTP/1.1\r\nhost: assize\r\nconnection: close\r\n{headers}");
     stream.write_all(format!("{head}content-length: {length}\r\n\r\n{body}").as_bytes()).expect("a request");
-    read_answer(&mut stream)
+    stream
 }
 
 /// What comes until the other side closes.

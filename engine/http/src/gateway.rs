@@ -223,7 +223,7 @@ impl Problem {
                 500,
                 "Domain fault",
                 "the domain's logic failed on this event, which changed nothing; the replica's log says why, and for a \
-                 module so does `assize logs`",
+                 module so does `assize logs`. An operator may run it again: see `assizectl failed list`",
             ),
             Status::Busy | Status::NotLeader => (503, "Not admitted", "try again, under the same key"),
         };

@@ -21,6 +21,7 @@ use serde_json::Value;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::time::{sleep, timeout};
 
+use crate::failed::ids::{IDS_MAX, id_of};
 use crate::hosts::Reached;
 use crate::needs::{Needs, ROUTES};
 use crate::notation::{domain_name, domain_of, public_domains};
@@ -211,9 +212,7 @@ pub(crate) async fn audited(Acting(faces, caller): Acting, request: Request, nex
         }
         (order, "/v1/failed/rerun" | "/v1/failed/drop") => {
             let ids = order["ids"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            let ids = ids
-                .filter(|id| crate::failed::orders::id_of(id).is_ok())
-                .take(crate::failed::orders::IDS_MAX);
+            let ids = ids.filter(|id| id_of(id).is_ok()).take(IDS_MAX);
             ids.fold(format!("POST {path}"), |what, id| what + " " + id)
         }
         (order, _) => {

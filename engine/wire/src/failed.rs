@@ -1,7 +1,7 @@
 //! Failed events: those that have ended as `fault`, and that their shard keeps for an operator (I10 to I15).
 //!
 //! Each has an id, and [a key made of that id](crate::routing::Routing::rerun_key). A rerun is the same event under
-//! that key, and a drop is an [`Order`] under it. So the table of keys lets only one of them take effect, and only once.
+//! that key, and a drop is an [`Order`] under it. So the table of keys lets only one of them take effect, once.
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -52,7 +52,8 @@ pub(crate) fn check(run: &Run, serial: &Serial, report: &mut Report) -> Result<(
         let ran = thread::scope(|scope| scope.spawn(|| again.go(&mut other, &mut dice)).join());
         ran.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         again.compare(run, serial, &mut other, Slot::ZERO, Kind::Sharded, report)?;
-        assert_eq!(digest(&replica), digest(&other), "equal states have one digest");
+        let of_states = Shard::digest_without_failed_events;
+        assert_eq!(digest(&replica, of_states), digest(&other, of_states), "equal states have one digest");
     }
     Ok(())
 }
@@ -240,11 +241,12 @@ fn same(replica: &Replica, restored: &Replica) {
         };
         assert_eq!(digests(ours), digests(theirs), "equal outcomes have one digest");
     }
-    assert_eq!(digest(replica), digest(restored), "equal states have one digest");
+    let of_all = Shard::state_digest;
+    assert_eq!(digest(replica, of_all), digest(restored, of_all), "equal states have one digest");
 }
 
-fn digest(replica: &Replica) -> Option<Hash> {
-    let digests: Vec<_> = replica.shards.iter().map(Shard::state_digest).collect();
+fn digest(replica: &Replica, of_shard: fn(&Shard) -> StateDigest) -> Option<Hash> {
+    let digests: Vec<_> = replica.shards.iter().map(of_shard).collect();
     StateDigest::of_all(&digests).map(|(_, digest)| digest)
 }
 

@@ -349,7 +349,15 @@ impl Shard {
         StateDigest { shard, slot, entities: self.store.entities.present(), digest }
     }
 
-    /// The same digest without the parameters. Its sum over all shards does not depend on their number.
+    /// The same digest without the failed events. Those have positions, which depend on how the log was cut into slots.
+    #[must_use]
+    pub fn digest_without_failed_events(&self) -> StateDigest {
+        let mut state = self.state_digest();
+        self.failed.saved().for_each(|saved| state.digest.remove(SumDigest::of(&saved)));
+        state
+    }
+
+    /// [`Shard::state_digest`] without the parameters. Its sum over all shards does not depend on their number.
     #[must_use]
     pub fn portable_digest(&self) -> SumDigest {
         let mut digest: SumDigest = self.state_digest().digest;

@@ -1,5 +1,5 @@
-//! The failed events of one shard (I10 to I15). The table changes when a stripe is composed, by that stripe's events and
-//! outcomes alone. No outcome depends on it.
+//! The failed events of one shard (I10 to I15). The table changes when a stripe is composed, by that stripe's events
+//! and outcomes alone. No outcome depends on it.
 //!
 //! | file | is |
 //! |---|---|

@@ -1,7 +1,7 @@
 //! A checkpoint stores each failed event in pieces, as entities of domain 0. They follow each other in their order.
 //!
-//! The id of a piece has the failed event's id in its low 8 bytes. Then come the number of its later pieces (4 bytes), and
-//! in the last byte [`TAG`].
+//! The id of a piece has the failed event's id in its low 8 bytes. Then come the number of its later pieces (4 bytes),
+//! and in the last byte [`TAG`].
 
 use alloc::vec::Vec;
 

@@ -24,8 +24,9 @@ use seen::Seen;
 /// Series that stay at 0 in all of this: the inventory's logic does not fail, and what it cannot read is refused before
 /// it is logged, unless its logic is switched in between. RDMA needs a device, so `tests/lab/rdma.py` moves its series.
 /// A sweep has series only while it is under way, and `applications/sweeps.rs` looks at those.
+/// `modules/failed.rs` counts failed events.
 /// No built-in domain has history, so `applications/history.rs` counts the ledger's.
-const NOT_MOVED: [&str; 8] = [
+const NOT_MOVED: [&str; 10] = [
     "assize_sweep_done_percent",
     "assize_sweep_stuck",
     "assize_rdma_failures_total",
@@ -33,6 +34,8 @@ const NOT_MOVED: [&str; 8] = [
     "assize_rdma_sent_bytes_total",
     "assize_shard_events_total status=fault",
     "assize_shard_events_total status=invalid",
+    "assize_shard_failed_events",
+    "assize_shard_failed_events_not_kept_total",
     "assize_shard_history_rows_total",
 ];
 

@@ -3,6 +3,7 @@
 mod cluster;
 #[cfg(feature = "long")]
 mod dry_run;
+mod failed;
 mod http;
 mod items;
 #[cfg(feature = "long")]

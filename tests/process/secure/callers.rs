@@ -397,3 +397,24 @@ fn s36_a_start_a_dry_run_and_an_undo_see_the_recorded_caller() {
     assert_eq!(total(&engine), seen("a") + seen("b"));
     engine.stop();
 }
+
+#[test]
+fn i14_only_an_operator_settles_a_failed_event_which_runs_as_its_first_caller() {
+    let mended = Tally::times(1).with_callers();
+    let broken = Tally { custom: "unreachable".into(), ..mended.clone() };
+    let shop = Shop::open(&[("teller", &["submit *", "read"])], &broken);
+    let event = json!({"domain": "tally", "event": {"custom": {"counter": 1, "amount": 0}}});
+    assert_eq!(shop.post("teller", "/v1/events", &event).status, 500);
+    let kept = shop.get("author", "/v1/failed").json()["events"][0].take();
+    assert_eq!(kept["by"], "teller");
+
+    let drop = NewEvent::new(DomainId(0), assize_wire::failed::ORDER_VERSION, Vec::new());
+    let denied = shop.client("teller").submit(&[drop]).unwrap_err().to_string();
+    assert!(denied.contains("`operate`"), "{denied}");
+    shop.publish(&mended);
+    let settled =
+        shop.post("author", "/v1/failed/rerun", &json!({"ids": [kept["id"]], "confirmed": true})).json();
+    let name = u64::from_le_bytes(*b"teller\0\0");
+    assert_eq!(settled[0]["answer"]["response"], name, "{settled}");
+    assert_eq!(shop.outcomes("author").last().unwrap()["by"], "teller");
+}

@@ -29,6 +29,7 @@ fn right_of(method: &str, path: &str) -> Option<&'static str> {
         "/v1/members" if method == "GET" => "watch",
         "/metrics" | "/v1/status" | "/v1/cluster" | "/v1/sources" => "watch",
         "/v1/leadership" | "/v1/engine" | "/v1/purge" | "/v1/calls/resume" | "/v1/members" => "operate",
+        "/v1/failed" | "/v1/failed/rerun" | "/v1/failed/drop" => "operate",
         "/v1/domains/{domain}/module" | "/v1/domains/{domain}/back" => "publish inventory",
         "/v1/domains/{domain}/logs" => "read",
         "/v1/kafka" => "report",

@@ -68,8 +68,8 @@ pub struct StuckTimer {
 pub struct Settled {
     /// The id that the order has named.
     pub id: String,
-    /// `applied`, `rejected` or `dropped`: it is kept no longer. `failed`: it is kept under a new id. `kept`: it did not
-    /// run. `gone`: no such event is kept. `unknown`: send the order again.
+    /// `applied`, `rejected` or `dropped`: it is kept no longer. `failed`: it is kept under a new id. `kept`: it did
+    /// not run. `gone`: no such event is kept. `unknown`: send the order again.
     #[cfg_attr(feature = "schemas", schemars(extend("enum" = ENDS)))]
     pub status: String,
     /// Why, in words, or `null`.

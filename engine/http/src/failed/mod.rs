@@ -1,5 +1,6 @@
 //! `GET /v1/failed`: the events that have ended as `fault`, and the timers that are stuck (I10).
 
+pub(crate) mod ids;
 pub(crate) mod orders;
 
 use std::sync::Arc;
@@ -72,7 +73,7 @@ async fn page(faces: &Faces, after: Option<After>) -> Result<FailedPage, Problem
     Ok(page)
 }
 
-/// A slot behind every event that was answered so far. The replica reads in its own name, and tells nobody of the state.
+/// A slot behind every event that was answered so far. The replica reads in its own name, and shows no state.
 async fn leaders_slot(faces: &Faces) -> Result<Slot, Problem> {
     let readings = faces.board.read();
     if !readings.is_readable() {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use assize_api::Settled;
 use assize_client::NewEvent;
 use assize_domain::EngineReason;
+use assize_wire::Slot;
 use assize_wire::failed::{self, FailedEvent, ORDER_VERSION};
 use assize_wire::outcome::Status;
 use assize_wire::submitters::Submitter;
@@ -16,6 +17,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::{Instant, timeout_at};
 
+use super::ids::{IDS_MAX, id_of};
 use super::{leaders_slot, work_of};
 use crate::answer::Texts;
 use crate::whole::{Named, Whole, read};
@@ -67,35 +69,38 @@ async fn carry_out(faces: &Faces, body: Body, decision: Decision) -> Result<Vec<
         return Err(Problem::malformed(format!("{why}: add \"confirmed\": true to go ahead")));
     }
     let end = Instant::now() + faces.limits.request_timeout;
-    let mut all: Vec<Settled> = Vec::new();
-    for id in ids {
-        // A later event must not overtake one that may still run.
-        let settled = if all.last().is_some_and(|last| last.status == "unknown") {
-            ended("unknown", "an earlier event of the order is undecided")
-        } else {
-            match timeout_at(end, settle(faces, id, decision)).await {
+    let slot = timeout_at(end, leaders_slot(faces))
+        .await
+        .map_err(|_| Problem::unanswered(faces.limits.request_timeout))??;
+    let begin = |id: u64| {
+        let faces = faces.clone();
+        tokio::spawn(async move {
+            let settled = match timeout_at(end, settle(&faces, id, decision, slot)).await {
                 Ok(Ok(settled)) => settled,
-                Ok(Err(problem)) if all.is_empty() => return Err(problem),
                 Ok(Err(problem)) => ended("unknown", &problem.detail),
-                Err(_) => ended("unknown", "no leader has answered in time"),
-            }
-        };
-        all.push(Settled { id: format!("{id:016x}"), ..settled });
+                Err(_) => ended("unknown", UNANSWERED),
+            };
+            Settled { id: format!("{id:016x}"), ..settled }
+        })
+    };
+    // Drops need no order, and so share their slots.
+    let begun = ids.iter().map(|id| matches!(decision, Decision::Drop(_)).then(|| begin(*id)));
+    let mut all: Vec<Settled> = Vec::new();
+    for (id, begun) in ids.iter().zip(begun.collect::<Vec<_>>()) {
+        // A later event must not overtake one that may still run.
+        let is_stopped = begun.is_none() && all.iter().any(|earlier| earlier.status == "unknown");
+        all.push(match is_stopped {
+            true => Settled { id: format!("{id:016x}"), ..ended("kept", "an earlier event is undecided") },
+            false => begun.unwrap_or_else(|| begin(*id)).await.expect("a panic ends the process"),
+        });
     }
     Ok(all)
 }
 
-pub(crate) fn id_of(text: &str) -> Result<u64, Problem> {
-    let id = u64::from_str_radix(text, 16).ok().filter(|_| text.len() == 16);
-    id.ok_or_else(|| {
-        Problem::malformed(format!("{text:.40} is no id of a failed event: 16 hexadecimal digits"))
-    })
-}
-
-async fn settle(faces: &Faces, id: u64, decision: Decision) -> Result<Settled, Problem> {
+/// It takes the event from this replica, once that has executed `slot`.
+async fn settle(faces: &Faces, id: u64, decision: Decision, mut slot: Slot) -> Result<Settled, Problem> {
     let key = faces.about.routing.rerun_key(id);
     loop {
-        let slot = leaders_slot(faces).await?;
         let work = work_of(faces, faces.about.routing.shard_of_key(key), Some(id), slot).await?;
         let Some(kept) = work.events.first() else { return Ok(ended("gone", GONE)) };
         let (event, by) = match decision {
@@ -115,6 +120,7 @@ async fn settle(faces: &Faces, id: u64, decision: Decision) -> Result<Settled, P
         if submitted.answer.as_ref().is_none_or(|answer| answer.status != Status::Expired) {
             return Ok(settled_by(faces, &events[0], &submitted));
         }
+        slot = leaders_slot(faces).await?;
     }
 }
 
@@ -129,7 +135,7 @@ fn as_new(kept: &FailedEvent) -> NewEvent {
 }
 
 fn settled_by(faces: &Faces, event: &NewEvent, submitted: &Submitted) -> Settled {
-    let Some(answer) = &submitted.answer else { return ended("unknown", "no leader has answered in time") };
+    let Some(answer) = &submitted.answer else { return ended("unknown", UNANSWERED) };
     let domains = faces.domains();
     let why = event.telling(answer).explanation(&domains);
     match answer.first_status {
@@ -159,5 +165,5 @@ fn ended(status: &str, detail: &str) -> Settled {
     Settled { status: status.into(), detail: Some(detail.into()), ..Settled::default() }
 }
 
+const UNANSWERED: &str = "no leader has answered in time";
 const GONE: &str = "no such event is kept: it was rerun or dropped, or the id is wrong";
-pub(crate) const IDS_MAX: usize = 100;

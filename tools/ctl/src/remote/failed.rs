@@ -161,7 +161,18 @@ fn decide(
     let mut exit = Exit::Success;
     for events in events.chunks(IDS_TOGETHER) {
         let ids: Vec<String> = events.iter().map(|event| event.id.clone()).collect();
-        let all = order(cluster, verb, &ids)?;
+        let all = order(cluster, verb, &ids).map_err(|ended| match ended {
+            Ended::Unanswered(asked) => {
+                let said: Vec<String> =
+                    asked.iter().map(|(address, why)| format!("{address}: {why}")).collect();
+                Ended::No(format!(
+                    "{}\nthe order for the next {} events has no answer. {GO_ON}",
+                    said.join("\n"),
+                    ids.len()
+                ))
+            }
+            other => other,
+        })?;
         for (event, settled) in events.iter().zip(&all) {
             let detail = settled.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
             printer
@@ -171,9 +182,7 @@ fn decide(
             }
         }
         if all.iter().any(|settled| settled.status == "unknown") {
-            return Err(Ended::No(
-                "it has stopped there. Give the command again: no event runs twice".to_owned(),
-            ));
+            return Err(Ended::No(format!("it has stopped there. {GO_ON}")));
         }
     }
     Ok(exit)
@@ -213,6 +222,7 @@ fn named(event: &FailedEvent) -> String {
 
 const RERUN_WARNING: &str = "Each caller has heard that its event has failed, and may have sent it anew under another \
     key. A rerun then does that work a second time";
+const GO_ON: &str = "Give the command again: no event runs twice";
 const DROP_WARNING: &str = "A dropped event is gone for good";
 
 /// A replica takes no more in one order.
