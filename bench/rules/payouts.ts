@@ -23,7 +23,7 @@ export default app.rules(
             if (!tx.find(account)) tx.create(account, { balance: 1_000_000n, paid: 0n, receipt: "" });
             tx.require(tx.get(account).balance >= amount, "insufficient_funds");
             tx.update(account, (it) => (it.balance -= amount));
-            tx.create(payout, { body: { payout: BigInt(payout), amount }, keep: { account } });
+            tx.create(payout, { body: { payout: app.key(payout), amount }, keep: { account } });
         },
     },
     {

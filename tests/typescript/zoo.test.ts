@@ -136,7 +136,7 @@ await test("z17_timers_and_sweeps_get_each_form_of_id", async () => {
 
 await test("z18_a_wrong_declaration_fails_the_build", async () => {
     const mistakes: [string, string, RegExp][] = [
-        ['t.id("hold")', 't.id("holt")', /names no entity; the domain has: account, hold$/],
+        ['t.id("hold")', 't.id("holt")', /names no entity; the domain has: account, hold, payout$/],
         ["kind: 1,", "kind: 1, partiton: 0,", /cannot have `partiton`/],
         ["open: (tx", "// open: (tx", /`open` has no rule$/],
         ["export default", "", /must end with `export default/],
