@@ -29,9 +29,8 @@ export default app.rules(
     {
         answers: {
             payout(tx, { body, keep }, result) {
-                tx.update(keep.account, (it) =>
-                    Object.assign(it, "ok" in result ? { paid: it.paid + 1n, receipt: result.ok.id } : { balance: it.balance + body.amount }),
-                );
+                if ("ok" in result) tx.update(keep.account, (it) => Object.assign(it, { paid: it.paid + 1n, receipt: result.ok.id }));
+                else tx.update(keep.account, (it) => (it.balance += body.amount));
             },
         },
     },

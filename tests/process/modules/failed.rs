@@ -54,7 +54,9 @@ fn order(engine: &Engine, verb: &str, body: &Value) -> Value {
 /// Until the log has so many events without a domain. Only causes are such events here, from this slot on.
 fn await_causes(engine: &Engine, from: &Value, causes: usize) {
     ask_until(engine, &format!("/v1/outcomes?from={from}&follow=false"), |lines| {
-        let lines = lines.body.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        // The other lines are the lengths of chunks.
+        let lines = lines.body.lines().filter(|line| line.starts_with('{'));
+        let lines = lines.map(|line| serde_json::from_str::<Value>(line).unwrap());
         let is_cause =
             |it: &Value| it["domain"].is_null() && it["transaction"].is_null() && it["number"].is_null();
         lines.filter(is_cause).count() >= causes
