@@ -167,7 +167,7 @@ impl DataDirectory {
 }
 
 #[derive(Debug)]
-struct Lock(File);
+pub(crate) struct Lock(pub(crate) File);
 
 impl Drop for Lock {
     fn drop(&mut self) {

@@ -10,7 +10,8 @@ use assize_wal::{Block, SegmentId, SegmentReader};
 use assize_wire::LogId;
 
 use crate::directory::{
-    DirectoryError, device_error, logs_in, read_segment, read_superblock_copy, segment_path, segments_in,
+    DirectoryError, Lock, device_error, logs_in, read_segment, read_superblock_copy, segment_path,
+    segments_in,
 };
 use crate::journals::{JournalError, JournalFile};
 use crate::shortage::outlast;
@@ -24,7 +25,7 @@ pub struct ReadOnlyDirectory {
     root: PathBuf,
     /// Of a replica that does not run, until the last clone is dropped. Shared: a replica that starts meanwhile is told
     /// that the directory is in use.
-    lock: Option<Arc<File>>,
+    lock: Option<Arc<Lock>>,
     journals: Vec<JournalFile>,
 }
 
@@ -39,7 +40,7 @@ impl ReadOnlyDirectory {
         match lock.try_lock_shared() {
             Ok(()) => Ok(ReadOnlyDirectory {
                 root: root.to_owned(),
-                lock: Some(Arc::new(lock)),
+                lock: Some(Arc::new(Lock(lock))),
                 journals: Vec::new(),
             }),
             Err(TryLockError::WouldBlock) => Err(DirectoryError::InUse { root: root.to_owned() }),
