@@ -12,7 +12,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 use crate::event::Event;
 use crate::submitters::Submitter;
 use crate::transaction::events_in;
-use crate::version::{ENGINE, EngineVersion};
+use crate::version::ENGINE;
 use crate::{Position, ShardId, Slot, StreamTime};
 
 /// An event or a transaction that is kept.
@@ -154,14 +154,6 @@ pub const FAILED_EVENTS_MAX: usize = 10_000;
 
 /// A shard takes no more once its failed events have so many bytes, without their causes.
 pub const FAILED_BYTES_MAX: usize = 4 << 20;
-
-impl EngineVersion {
-    /// A shard keeps the events that end as `fault` (I10).
-    #[must_use]
-    pub fn keeps_failed_events(self) -> bool {
-        self >= EngineVersion::V10
-    }
-}
 
 #[cfg(test)]
 mod tests {

@@ -9,7 +9,6 @@ use core::{fmt, iter};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::limits::{STRIPE_EVENTS_MAX, padded};
-use crate::version::EngineVersion;
 
 /// The longest name of an identity.
 pub const NAME_BYTES_MAX: usize = 32;
@@ -165,14 +164,6 @@ impl SubmitterList {
 const PRIVATE: u8 = 128;
 
 const _: () = assert!(STRIPE_EVENTS_MAX <= u16::MAX as usize);
-
-impl EngineVersion {
-    /// Every replica reads a module that asks for its caller, or has internal events.
-    #[must_use]
-    pub fn tells_callers(self) -> bool {
-        self >= EngineVersion::V10
-    }
-}
 
 #[cfg(test)]
 mod tests {
