@@ -66,7 +66,7 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::MissLooksAbsent, Drawn(Kind::Reach), 1, "outputs, assertion, copies"),
     (Canary::NoteSeesTransaction, Drawn(Kind::Reach), 56, "outputs, assertion, copies"),
     (Canary::NoteUndone, Drawn(Kind::Reach), 56, "outputs, assertion, copies, checkpoint, reads"),
-    (Canary::CheckpointInHeldTurn, Drawn(Kind::Reach), 3, "checkpoint, assertion"),
+    (Canary::CheckpointInHeldTurn, Drawn(Kind::Reach), 15, "checkpoint, assertion"),
     (Canary::LaterHistoryListed, Drawn(Kind::Reach), 0, "checkpoint, assertion, outputs, copies"),
     (Canary::HistoryReturns, Drawn(Kind::Reach), 2, "checkpoint, assertion, outputs, copies, reads"),
     (Canary::EvictedUnwritten, Drawn(Kind::SingleMemory), 10, "outputs, checkpoint"),
