@@ -67,7 +67,7 @@ def serve(test, cluster):
     watcher = cluster.secure()
     token, line = cluster.command("token").splitlines()
     with (cluster.folder / "tls/access.toml").open("a") as access:
-        access.write(f'[author]\n{line}\nmay = ["watch", "read", "follow", "submit *", "publish tally"]\n')
+        access.write(f'[author]\n{line}\nmay = ["watch", "read", "follow", "submit *", "publish tally", "operate"]\n')
     cluster.proof = ssl.create_default_context(cafile=cluster.folder / "tls/authority.pem"), token
     cluster.start(0)
     cluster.await_ready()
@@ -145,6 +145,9 @@ def module(test, cluster, forms):
     forms.send("add", {}, "\n55")
     forms.expect_complaints(500)
     test.check("module")
+    forms.says("#summary", "1 alarm")
+    failed = [event["id"] for event in cluster.request(0, "/v1/failed")[1]["events"]]
+    assert cluster.request(0, "/v1/failed/drop", {"ids": failed, "confirmed": True})[0] == 200
     test.step("a module's version, faults and fuel")
 
 
