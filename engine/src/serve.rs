@@ -297,6 +297,8 @@ impl Life {
         let mut digests = Vec::new();
         let mut peers = PeerLog::new(&replica.agreed);
         let (orders, mut removed) = (asked.map_or_else(never, |asked| asked.orders.clone()), never());
+        let mut calls_ended = never();
+        let mut stopped_by = "";
         while halted < replica.mailboxes.len() {
             select! {
                 recv(seconds) -> _ => alarms.look(&replica, bulletin),
@@ -314,12 +316,17 @@ impl Life {
                         end_hung(&"a rule hangs, so the stop cannot finish and the process ends now. Nothing that was answered is lost")
                     }
                     Ok(Request::Stop(signal)) => {
-                        tracing::info!(signal, "stopping: no more events are admitted");
-                        replica.stop();
+                        stopped_by = signal;
+                        calls_ended = calls.finish();
                         end.get_or_insert(Ok(Next::Stop));
                     }
                     Err(_) => return Err(self.complain(&"the signal thread has ended without a word", Exit::Internal)),
                 },
+                recv(calls_ended) -> _ => {
+                    calls_ended = never();
+                    tracing::info!(signal = stopped_by, "stopping: no more events are admitted");
+                    replica.stop();
+                }
                 recv(replica.notices) -> notice => match notice.inspect(|it| post(it, &mut replica, bulletin, asked, &mut alarms)) {
                     Ok(Notice::Serving(_)) => {
                         serving += 1;

@@ -249,6 +249,7 @@ impl Bulletin {
                     | Passing::LeaderPort
                     | Passing::Founders
                     | Passing::Backup
+                    | Passing::Calls(_)
                     | Passing::Unreached(_)
             )
         );

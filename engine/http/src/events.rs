@@ -37,7 +37,7 @@ use crate::answer::array;
 use crate::expiry::Ttl;
 use crate::gateway::{Accepted, Order};
 use crate::guard::deny;
-use crate::notation::{domain_of, event_of};
+use crate::notation::{domain_of, event_of, parts_of};
 use crate::whole::{Named, Whole, perhaps_number};
 use crate::{Faces, Problem, stamps};
 
@@ -179,10 +179,8 @@ pub(crate) fn allowed(
 }
 
 fn may_submit(faces: &Faces, caller: &Caller, event: &NewEvent) -> Result<(), Problem> {
-    let members = event.members().map(|member| (member.domain(), member.version(), member.payload()));
-    let plain = (!event.is_transaction()).then_some((event.domain, event.version, &event.payload[..]));
     let domains = faces.domains();
-    for (domain, version, payload) in plain.into_iter().chain(members) {
+    for (domain, version, payload) in parts_of(event) {
         caller
             .check_event(domain, version, payload, &domains)
             .map_err(|denied| deny(&faces.gate, &denied))?;
@@ -224,6 +222,7 @@ pub(crate) async fn submit(
     {
         return problem.into_response();
     }
+    crate::calls::note_steps(faces, &caller, &events);
     let gateway = faces.gateway.acting_for(caller.by);
     let (within, sent) = (faces.limits.request_timeout, stamps::now(faces));
     let ttl = since.iter().any(Option::is_some).then(|| ttl_of(faces));

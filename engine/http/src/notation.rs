@@ -7,6 +7,7 @@
 
 use std::borrow::Cow;
 
+use assize_client::NewEvent;
 use assize_domain::notation::DomainName;
 use assize_domain::{Domain, DomainRegistry, Mention, Notation, Payload};
 use assize_wire::outcome::Status;
@@ -16,6 +17,13 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use crate::Problem;
+
+/// The domain, the version and the payload of an event, or of each event of a transaction.
+pub(crate) fn parts_of(event: &NewEvent) -> impl Iterator<Item = (DomainId, u16, &[u8])> {
+    let members = event.members().map(|member| (member.domain(), member.version(), member.payload()));
+    let plain = (!event.is_transaction()).then_some((event.domain, event.version, &event.payload[..]));
+    plain.into_iter().chain(members)
+}
 
 /// Which domain is meant.
 pub(crate) fn domain_of(domains: &DomainRegistry, name: &DomainName) -> Result<DomainId, Problem> {

@@ -10,8 +10,8 @@ use assize_domain::{Domain, DomainId, Payload};
 use assize_gate::Gate;
 use assize_http::{Bulletin, Gateway, Order};
 use assize_node::DueCall;
-use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::{RwLock, Semaphore};
 use tokio::time::timeout;
 
 use super::backlog::Backlog;
@@ -26,6 +26,8 @@ pub(super) struct Caller {
     gateway: Gateway,
     sweeps: Sweeps,
     notes: Mutex<Notes>,
+    /// Each call reads it from its attempt to its report.
+    under_way: RwLock<()>,
 }
 
 /// The calls to one destination.
@@ -65,15 +67,15 @@ impl Caller {
         let queues = destinations.iter().map(|(name, it)| (name.clone(), queue(it))).collect();
         let troubles = Troubles::new(bulletin);
         let notes = Notes { taken: BTreeSet::new(), barred: Backlog::of_barred(), is_held: true, troubles };
-        Caller { queues, gate, gateway, sweeps, notes: Mutex::new(notes) }
+        Caller { queues, gate, gateway, sweeps, notes: Mutex::new(notes), under_way: RwLock::new(()) }
     }
 
-    /// Returns when the replica ends.
+    /// Returns when the replica ends, and the requests that are under way have had time for their reports (I17).
     pub(super) async fn run(self: Arc<Caller>, mut due: UnboundedReceiver<Vec<DueCall>>) {
         loop {
             let calls = match timeout(Duration::from_secs(1), due.recv()).await {
                 Ok(Some(calls)) => calls,
-                Ok(None) => return,
+                Ok(None) => return drop(timeout(LAST_REPORTS_WITHIN, self.under_way.write()).await),
                 Err(_) => Vec::new(),
             };
             let notes = &mut *locked(&self.notes);
@@ -103,6 +105,7 @@ impl Caller {
             locked(&self.notes).taken.remove(&call);
             return;
         };
+        let Ok(_under_way) = self.under_way.try_read() else { return };
         let began = Instant::now();
         let request = self.attempt(call, queue.receiver.timeout()).await;
         locked(&self.notes).taken.remove(&call);
@@ -188,6 +191,9 @@ fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 const PLACES: usize = 16_384;
+
+/// The rest of a stop may take ten seconds, and the whole 15 (H9).
+const LAST_REPORTS_WITHIN: Duration = Duration::from_secs(4);
 
 const HELD: &str = "held";
 const HELD_TEXT: &str = "this cluster was restored, so it holds all calls. Compare `assizectl calls list` with the \

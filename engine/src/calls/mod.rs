@@ -1,4 +1,4 @@
-//! The thread that makes the calls of rules while this replica leads (I1 to I9). It keeps nothing that must survive it:
+//! The thread that makes the calls of rules while this replica leads (I1 to I9, I17). It keeps nothing that must survive it:
 //! whatever it drops, the call's timer brings again.
 //!
 //! | file | is |
@@ -22,6 +22,7 @@ use std::sync::Arc;
 use assize_gate::crew;
 use assize_http::{Bulletin, Gateway};
 use assize_node::DueCall;
+use crossbeam_channel::{Receiver, bounded};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::boot::Replica;
@@ -35,30 +36,41 @@ pub(crate) struct Calls {
     destinations: BTreeMap<String, Destination>,
     sweeps: Sweeps,
     /// Most replicas never have a call, so the thread starts with the first one.
-    due: Option<UnboundedSender<Vec<DueCall>>>,
+    thread: Option<Thread>,
+    is_finished: bool,
+}
+
+struct Thread {
+    due: UnboundedSender<Vec<DueCall>>,
+    /// Its sender goes with the thread.
+    ended: Receiver<()>,
 }
 
 impl Calls {
     pub(crate) fn new(config: &Config, sweeps: Sweeps) -> Calls {
-        Calls { destinations: config.calls.clone(), sweeps, due: None }
+        Calls { destinations: config.calls.clone(), sweeps, thread: None, is_finished: false }
     }
 
     pub(crate) fn handle_due(&mut self, due: Vec<DueCall>, replica: &Replica, bulletin: &Arc<Bulletin>) {
-        if self.due.is_none() {
+        if self.thread.is_none() && !self.is_finished {
             let failed =
                 |error: &io::Error| tracing::error!(code = %"calls-wait", "calls wait for a thread: {error}");
-            self.due = self.start(replica, bulletin).inspect_err(failed).ok();
+            self.thread = self.start(replica, bulletin).inspect_err(failed).ok();
         }
-        if let Some(thread) = &self.due {
-            drop(thread.send(due));
+        if let Some(thread) = &self.thread {
+            drop(thread.due.send(due));
         }
     }
 
-    fn start(
-        &self,
-        replica: &Replica,
-        bulletin: &Arc<Bulletin>,
-    ) -> io::Result<UnboundedSender<Vec<DueCall>>> {
+    /// Begins no more calls. The channel closes once those under way have been reported, or have taken too long.
+    pub(crate) fn finish(&mut self) -> Receiver<()> {
+        self.is_finished = true;
+        let Some(thread) = self.thread.take() else { return bounded(0).1 };
+        tracing::info!("stopping: the calls under way may end first");
+        thread.ended
+    }
+
+    fn start(&self, replica: &Replica, bulletin: &Arc<Bulletin>) -> io::Result<Thread> {
         let requests: usize = self.destinations.values().map(|it| usize::from(it.at_once)).sum();
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_time().thread_name("call").max_blocking_threads(requests + 1).build()?;
@@ -68,13 +80,15 @@ impl Calls {
         let caller =
             Caller::new(&self.destinations, gate, gateway.clone(), self.sweeps.clone(), Arc::clone(bulletin));
         let (sender, due) = unbounded_channel();
+        let (running, ended) = bounded(0);
         crew::spawn("caller", move || {
             runtime.block_on(Arc::new(caller).run(due));
-            // A request that is under way ends by its timeout. The next leader repeats it.
+            drop(running);
+            // A request that is still under way ends by its timeout. The next leader repeats it.
             runtime.shutdown_background();
             gateway.close();
         })?;
-        Ok(sender)
+        Ok(Thread { due: sender, ended })
     }
 }
 

@@ -11,8 +11,14 @@ pub(super) struct Troubles {
     bulletin: Arc<Bulletin>,
     /// When each standing alarm last had a cause, by its subject.
     raised: BTreeMap<String, Instant>,
-    /// Since when all requests have failed, by the destination's URL.
-    failing: BTreeMap<String, Instant>,
+    /// The destinations to which all requests fail, by their URLs.
+    failing: BTreeMap<String, Failing>,
+}
+
+struct Failing {
+    /// Since when, or when that was last told.
+    since: Instant,
+    told: String,
 }
 
 impl Troubles {
@@ -40,9 +46,16 @@ impl Troubles {
             self.failing.remove(url);
             return self.end(url);
         };
-        if self.failing.entry(url.to_owned()).or_insert_with(Instant::now).elapsed() >= FAILING_TOLD_AFTER {
-            self.raise(url, || format!("calls to {url} fail, and are repeated: {failure}"));
+        let untold = || Failing { since: Instant::now(), told: String::new() };
+        let failing = self.failing.entry(url.to_owned()).or_insert_with(untold);
+        if failing.since.elapsed() < FAILING_TOLD_AFTER {
+            return;
         }
+        if failing.told != failure {
+            *failing = Failing { since: Instant::now(), told: failure.clone() };
+            self.raised.remove(url);
+        }
+        self.raise(url, || format!("calls to {url} fail, and are repeated: {failure}"));
     }
 
     /// Ends the alarms whose calls are gone, or are another leader's.

@@ -26,6 +26,19 @@ pub trait Calls {
 
     /// The event that says how an attempt has ended.
     fn report(&self, request: &Request, heard: &Heard<'_>) -> Payload;
+
+    /// What an undo must add behind an event that has responded `first` in the log, and `now` in the undo (I16).
+    /// None unless that is an attempt whose request has changed.
+    fn amend(&self, payload: &[u8], first: &[u8], now: &[u8]) -> Option<Amendment>;
+}
+
+/// The event that keeps an undo from sending a call again which has left.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Amendment {
+    /// The body is the same, and the call gets its first key back.
+    KeepKey(Payload),
+    /// The body differs, so an operator has to decide.
+    Park(Payload),
 }
 
 /// One attempt of a call.

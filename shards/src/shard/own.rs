@@ -355,6 +355,7 @@ impl Shard {
         }
         self.waits = None;
         let published = self.own.composer.finish(&self.rules, &plan);
+        self.timers.causes.handle_stripe(plan.stripe.bytes(), &published, &self.rules);
         let faults = self.counters.endings.of(Status::Fault);
         if self.failed.is_changed_by(&published, faults, &self.rules)
             && plan.stripe.versions.engine().keeps_failed_events()

@@ -5,6 +5,7 @@
 //! switch of logic, it asks about every record. `cold.rs` looks after the entities that have none.
 
 mod calls;
+mod causes;
 mod cold;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use crate::arbiter::{DomainCall, Purpose, Rules};
 use crate::lsm::runs::Row;
 use crate::{Name, Store};
 pub use calls::CallCounts;
+use causes::Causes;
 use cold::ColdTimers;
 
 /// The timers of one shard.
@@ -39,6 +41,7 @@ pub struct TimerIndex {
     /// When each pause ends, on the monotonic clock.
     pauses: BTreeSet<(u64, u32)>,
     cold: ColdTimers,
+    pub(crate) causes: Causes,
     /// Those in `of_record`.
     calls: CallCounts,
     /// What was in force when the pauses began.
@@ -91,6 +94,8 @@ pub struct TimerTrouble {
     pub entity: String,
     /// The domain panicked when it was asked. Otherwise its event leaves it due.
     pub panicked: bool,
+    /// How its event has last failed, if [`Shard::failed_work`](crate::Shard::failed_work) gives it.
+    pub cause: Option<String>,
 }
 
 impl TimerTrouble {
@@ -101,6 +106,7 @@ impl TimerTrouble {
             domain: domain.name().into(),
             entity: entity_in_words(domain, name.id(), state),
             panicked,
+            cause: None,
         }
     }
 }
@@ -128,6 +134,9 @@ impl TimerIndex {
             self.paused.remove(&(old.due, record));
             self.pauses.remove(&(old.paused_until, record));
             self.calls.add(old.due, -i64::from(old.is_call));
+        }
+        if timer.is_none_or(|timer| timer.tries == 0) {
+            self.causes.forget(record);
         }
         let Some(timer) = timer else { return };
         self.of_record.insert(record, timer);
@@ -263,7 +272,11 @@ impl TimerIndex {
             if timer.tries >= TRIES_TOLD && !canary::armed(Canary::StuckTimerUntold) {
                 self.domains.trouble.get_or_insert_with(|| TimerTrouble::of(name, state, false, rules));
             }
-            payload.map(|payload| DueEvent { domain: name.domain(), payload })
+            let event = DueEvent { domain: name.domain(), payload: payload? };
+            if timer.tries > 0 {
+                self.causes.watch(record, event.clone());
+            }
+            Some(event)
         };
         records.into_iter().filter_map(fire).collect()
     }
@@ -292,7 +305,13 @@ impl TimerIndex {
         let stuck = self.paused.iter().filter(|(_, record)| self.of_record[record].tries >= TRIES_TOLD);
         let named = stuck.filter_map(|(due, record)| {
             let (name, state) = store.entities.watched(*record)?;
-            Some((*due, TimerTrouble::of(name, state, false, rules)))
+            Some((
+                *due,
+                TimerTrouble {
+                    cause: self.causes.of(*record),
+                    ..TimerTrouble::of(name, state, false, rules)
+                },
+            ))
         });
         named.take(LISTED_MAX).collect()
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
+use std::sync::Barrier;
 
 use assize_applications::payouts::Payouts;
 use assize_client::NewEvent;
@@ -48,6 +49,15 @@ fn await_hooks(engine: &Engine, account: u64, hooks: u64) -> Value {
     let run = |state: &Value| state["paid"].as_u64().unwrap() + state["refused"].as_u64().unwrap();
     ask_until(engine, &path, |read| read.status == 200 && run(&read.json()["state"]) >= hooks).json()["state"]
         .take()
+}
+
+/// Runs the program's `ctl` beside the data directory, and returns its standard output.
+fn own_ctl(site: &Site, line: &str, code: i32) -> String {
+    let mut program = Command::new(built("examples/applications"));
+    program.env("APPLICATION", "payouts").current_dir(site.data().with_file_name("")).arg("ctl");
+    let output = program.args(line.split(' ')).output().unwrap();
+    assert_eq!(output.status.code(), Some(code), "{line}: {}", text(&output));
+    String::from_utf8(output.stdout).unwrap()
 }
 
 fn await_status(engine: &Engine, words: &str) {
@@ -137,6 +147,11 @@ fn i4_an_operator_ends_parked_calls_and_a_failed_hook_sends_nothing_again() {
     apply(&engine, json!({"freeze": {"account": 1, "frozen": true}}));
     calls(&["retry", "payouts", "payout:moved"], 0);
     await_status(&engine, "leaves it due");
+    let stuck = text(&ctl(&["failed", "list", "--http", &http], 0));
+    assert!(stuck.contains("payout:moved: its timer is stuck") && stuck.contains("; rejected: "), "{stuck}");
+    let answer = json!({"entity": "payout:lost", "step": "answer", "answer": {"refused": {"status": 200, "text": ""}}});
+    let refused = post(&engine, None, &json!({"domain": "payouts", "event": {"call": answer}}));
+    assert!(refused.status == 400 && refused.body.contains("from 400 to 499"), "{}", refused.body);
     assert!(
         calls(&["retry", "payouts", "payout:moved"], assize_ctl::exit::Exit::No as i32)
             .contains("is not parked")
@@ -161,15 +176,9 @@ fn i9_a_restored_cluster_calls_nobody_until_it_is_resumed() {
     site.more.replace(configured);
 
     let restore = |backups: &str| {
-        let run = |line: &str| {
-            let mut program = Command::new(built("examples/applications"));
-            program.env("APPLICATION", "payouts").current_dir(site.data().with_file_name("")).arg("ctl");
-            let output = program.args(line.split(' ')).output().unwrap();
-            assert!(output.status.success(), "{line}: {}", text(&output));
-        };
-        run(&format!("backup take {backups} --data data"));
+        own_ctl(&site, &format!("backup take {backups} --data data"), 0);
         fs::remove_dir_all(site.data()).unwrap();
-        run(&format!("restore {backups} --data data --replica 0"));
+        own_ctl(&site, &format!("restore {backups} --data data --replica 0"), 0);
         site.start()
     };
     let engine = restore("first");
@@ -189,6 +198,76 @@ fn i9_a_restored_cluster_calls_nobody_until_it_is_resumed() {
     apply(&engine, withdraw(1, "r", 1));
     await_status(&engine, "holds all calls");
     assert_eq!(receiver.calls().len(), 2);
+    engine.stop();
+}
+
+#[test]
+fn i16_an_undo_sends_no_call_again_that_has_left() {
+    let receiver = Receiver::start(accept);
+    let site = site_for(&receiver);
+    let engine = site.start();
+    apply(&engine, open(1));
+    apply(&engine, withdraw(1, "changed", 1));
+    apply(&engine, withdraw(1, "same", 2));
+    await_hooks(&engine, 1, 2);
+    engine.stop();
+    own_ctl(&site, "backup take backups --data data", 0);
+    let later = own_ctl(&site, "backup events backups --after 0", 0);
+    let mut lines = later.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let mut changed = lines.find(|line| line["event"]["withdraw"].is_object()).unwrap();
+    let mut same = lines.find(|line| line["event"]["withdraw"].is_object()).unwrap();
+    changed["event"]["withdraw"]["amount"] = 7.into();
+    same["key"] = "another key".into();
+    fs::write(site.data().with_file_name("corrected"), format!("{changed}\n{same}\n")).unwrap();
+    fs::remove_dir_all(site.data()).unwrap();
+    let told = own_ctl(&site, "restore backups --corrected corrected --data data --replica 0", 11);
+    assert!(
+        told.contains("DIFFERS: this call has left with another body") && !told.contains("payout:same"),
+        "{told}"
+    );
+
+    let engine = site.start();
+    ctl(&["calls", "resume", "--http", &engine.http()], 0);
+    await_counts(&engine, 0, 1);
+    let listed = text(&ctl(&["calls", "list", "--http", &engine.http()], 0));
+    assert!(listed.contains("payout:changed to payments: parked, because an undo"), "{listed}");
+    assert_eq!((&await_hooks(&engine, 1, 1)["paid"], receiver.calls().len()), (&json!(1), 2));
+    engine.stop();
+
+    // A resent history makes its calls anew, so its steps stay out.
+    let other = site_for(&Receiver::start(accept));
+    let engine = other.start();
+    let file = site.data().with_file_name("later");
+    fs::write(&file, later).unwrap();
+    let said = text(&ctl(&["submit", file.to_str().unwrap(), "--resend", "--http", &engine.http()], 0));
+    assert!(said.contains("6 internal events and steps of calls are left out"), "{said}");
+    assert_eq!(await_hooks(&engine, 1, 2)["paid"], 2);
+    engine.stop();
+}
+
+#[test]
+fn i17_a_stop_waits_for_the_request_that_is_under_way() {
+    static STOPPING: Barrier = Barrier::new(2);
+    let receiver = Receiver::start(|_, before| {
+        // The request has come, and then the replica has heard the signal.
+        if before == 0 {
+            STOPPING.wait();
+            STOPPING.wait();
+        }
+        Some((402, "no funds".to_owned()))
+    });
+    let site = site_for(&receiver);
+    let mut engine = site.start();
+    apply(&engine, open(1));
+    apply(&engine, withdraw(1, "p", 1));
+    STOPPING.wait();
+    engine.terminate();
+    engine.wait_until_said("the calls under way may end first", 1);
+    STOPPING.wait();
+    engine.wait();
+
+    let engine = site.start();
+    assert_eq!((&await_hooks(&engine, 1, 1)["refused"], receiver.calls()[0].len()), (&json!(1), 1));
     engine.stop();
 }
 

@@ -179,6 +179,7 @@ fn i10_the_events_of_timers_and_sweeps_are_not_kept_and_a_stuck_timer_is_listed(
     ask_until(&engine, "/v1/failed", |page| page.json()["stuck_timers"][0].is_object());
     let listed = failed(&engine, "list tally", 0);
     assert_eq!((&listed[0]["stuck_timer"]["entity"], listed.len()), (&json!("counter:1"), 1));
+    assert!(listed[0]["stuck_timer"]["cause"].as_str().unwrap().starts_with("fault: "), "{listed:?}");
     engine.kill();
 }
 

@@ -152,7 +152,12 @@ fn i8_only_an_operator_takes_a_step_of_a_call() {
     let first = state();
     assert!(wait_until(DEADLINE, || (state() != first).then_some(())).is_some());
     assert_eq!(post("keeper", &step).json()["status"], "applied");
-    engine.stop();
+    engine.terminate();
+    assert!(super::is_audited(
+        &engine.wait().1,
+        ["command", "keeper", "http"],
+        "answer of a call of payouts"
+    ));
 }
 
 /// One event in both forms.

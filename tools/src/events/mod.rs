@@ -216,12 +216,12 @@ impl EventFile {
             let mut rows: Reader<'_> = self.rows()?;
             while rows.read()?.is_some() {}
         }
-        let Reader { name, format } = self.rows()?;
+        let Reader { file, format } = self.rows()?;
         Ok(match (format, self.sizes.get()) {
             (Format::Table(table), Some(sizes)) => {
-                Reader { name, format: Format::Gathered(Box::new(Gatherer::new(*table, sizes))) }
+                Reader { file, format: Format::Gathered(Box::new(Gatherer::new(*table, sizes))) }
             }
-            (format, _) => Reader { name, format },
+            (format, _) => Reader { file, format },
         })
     }
 
@@ -242,7 +242,7 @@ impl EventFile {
             (None, None) => Ok(Format::Json(Documents::new(&self.text), Box::new(None))),
         };
         let format = format.map_err(|(line, why)| FileError::new(&self.name, line, why))?;
-        Ok(Reader { name: &self.name, format })
+        Ok(Reader { file: self, format })
     }
 
     fn table(&self) -> Result<Table<'_>, Mistake> {
@@ -316,7 +316,7 @@ fn events_of(reader: Result<Reader<'_>, FileError>) -> impl Iterator<Item = Resu
 
 /// One pass over the events of a file.
 pub struct Reader<'a> {
-    name: &'a str,
+    file: &'a EventFile,
     format: Format<'a>,
 }
 
@@ -345,9 +345,9 @@ impl Reader<'_> {
         let event = match &mut self.format {
             Format::Table(table) => table.read(),
             Format::Gathered(gatherer) => gatherer.read(),
-            Format::Json(documents, last) => read_json(documents, last),
+            Format::Json(documents, last) => read_json(documents, last, &self.file.left_out),
         };
-        event.map_err(|(line, why)| FileError::new(self.name, line, why))
+        event.map_err(|(line, why)| FileError::new(&self.file.name, line, why))
     }
 
     /// The same in its bytes.
@@ -361,19 +361,23 @@ impl Reader<'_> {
         let event = match &mut self.format {
             Format::Table(table) => table.read_encoded(encoder),
             Format::Gathered(gatherer) => gatherer.read_encoded(encoder),
-            Format::Json(documents, last) => {
-                read_json(documents, last).map(|event| event.map(|event| encoder.encode(event, None)))
-            }
+            Format::Json(documents, last) => read_json(documents, last, &self.file.left_out)
+                .map(|event| event.map(|event| encoder.encode(event, None))),
         };
-        event.map_err(|(line, why)| FileError::new(self.name, line, why))
+        event.map_err(|(line, why)| FileError::new(&self.file.name, line, why))
     }
 }
 
 fn read_json<'e>(
     documents: &mut Documents<'_>,
     last: &'e mut Option<GivenEvent>,
+    left_out: &BadLines,
 ) -> Result<Option<&'e GivenEvent>, Mistake> {
-    let Some((line, Value::Object(members))) = documents.read()? else { return Ok(None) };
+    let mut next = documents.read()?;
+    while next.as_ref().is_some_and(|(line, _)| left_out.get(*line).is_some()) {
+        next = documents.read()?;
+    }
+    let Some((line, Value::Object(members))) = next else { return Ok(None) };
     let mut event = GivenEvent::of(line, members).map_err(|why| (line, why))?;
     event.before_on_line =
         last.take().filter(|last| last.line == line).map_or(0, |last| last.before_on_line + 1);

@@ -25,6 +25,11 @@ impl EventFile {
         Ok(())
     }
 
+    /// Later passes over a file of JSON leave these lines out.
+    pub fn pass_over(&mut self, lines: BadLines) {
+        self.left_out = lines;
+    }
+
     fn add_kin(&self, bad: &mut BadLines) -> Result<(), Mistake> {
         let (mut spoilt, mut table): (HashMap<String, u64>, _) = (HashMap::new(), self.table()?);
         while let Some(line) = table.pass_row()?.map(|row| row.line) {

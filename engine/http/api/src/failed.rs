@@ -59,6 +59,9 @@ pub struct StuckTimer {
     /// When it was due.
     #[cfg_attr(feature = "schemas", schemars(with = "crate::schemas::Moment"))]
     pub due: String,
+    /// How its event has last failed. None if that is applied, and leaves the timer due.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
 }
 
 /// What a rerun or a drop has made of a failed event.

@@ -69,6 +69,7 @@ async fn page(faces: &Faces, after: Option<After>) -> Result<FailedPage, Problem
         domain: timer.domain.clone(),
         entity: timer.entity.clone(),
         due: moment::to_text(due.0),
+        cause: timer.cause.clone(),
     }));
     Ok(page)
 }

@@ -93,11 +93,11 @@ fn of_failure_domains(distinct: u8, copies: u8, sharing: &[ReplicaId]) -> String
     )
 }
 
-fn of_timer(TimerTrouble { domain, entity, panicked }: &TimerTrouble) -> String {
+fn of_timer(TimerTrouble { domain, entity, panicked, .. }: &TimerTrouble) -> String {
     let why: &str = if *panicked {
         "the rules fail when they are asked for it"
     } else {
-        "its event fails, or leaves it due"
+        "its event fails, or leaves it due, and `assizectl failed list` has the cause"
     };
     format!(
         "a timer of {domain} does not end: {why}. Other timers go on. Fix the domain's logic, or change the entity \

@@ -36,6 +36,9 @@ impl Record {
             Step::Answer if is_due || matches!(self.phase, Phase::Parked | Phase::Waiting) => {
                 Some(self.answered(now))
             }
+            Step::Amend { record } if self.phase == Phase::Sending && record.phase != Phase::Answered => {
+                Some(record)
+            }
             _ => None,
         }
     }

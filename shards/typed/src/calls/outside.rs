@@ -3,17 +3,18 @@
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use assize_domain::calls::{Calls, Heard, Request};
+use assize_domain::calls::{Amendment, Calls, Heard, Request};
 use assize_domain::notation::ExactJson;
 use assize_domain::{EntityId, Payload};
 use serde_json::Value;
 
 use super::Answer;
-use super::progress::Phase;
-use super::step::{Ending, Step, call_kind};
+use super::progress::{Phase, Record};
+use super::step::{CallEvent, Ending, Step, call_kind};
 use super::stored::{Shapes, StoredCall};
 use crate::data::{Reader, Writer, emit};
 use crate::domain::Rules;
+use crate::envelope::inspected;
 use crate::json::{decode_whole, encode};
 use crate::shape::Shape;
 use crate::{Text, Typed, Uuid};
@@ -67,6 +68,20 @@ impl<L: Rules> Calls for Typed<L> {
         };
         Step::Report { key: Uuid(request.key), attempt: request.attempt, status, ending }
             .payload(request.entity, &answer)
+    }
+
+    fn amend(&self, payload: &[u8], first: &[u8], now: &[u8]) -> Option<Amendment> {
+        let CallEvent { kind, entity, step, .. } = CallEvent::parse(&self.called, payload)?;
+        let Step::Attempt { .. } = step else { return None };
+        let left = StoredCall::of(kind, entity, inspected(first)??.1)?;
+        let call = StoredCall::of(kind, entity, inspected(now)??.1)?;
+        let record = call.record.filter(|record| record.phase == Phase::Sending)?;
+        let amend = |record: Record| Step::Amend { record }.payload(entity, &[]);
+        if call.body != left.body {
+            let parked = Record { phase: Phase::Parked, attempts: 0, status: 0, in_doubt: true, ..record };
+            return Some(Amendment::Park(amend(parked)));
+        }
+        left.record.filter(|first| *first != record).map(amend).map(Amendment::KeepKey)
     }
 }
 

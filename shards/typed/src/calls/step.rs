@@ -7,6 +7,7 @@ use assize_domain::notation::{Members, text_from_json};
 use assize_domain::{EVENT_ENTITIES_MAX, Entities, EntityId, Notation, NotationError, Payload};
 use serde_json::{Value, json};
 
+use super::progress::Record;
 use super::stored::Shapes;
 use crate::data::{Reader, Writer, emit};
 use crate::described::walk::is_whole;
@@ -37,6 +38,10 @@ pub(super) enum Step {
     /// The call's timer has its hook run.
     Finish {
         kept: List<u128, KEPT_IDS_MAX>,
+    },
+    /// An undo says how far the call is.
+    Amend {
+        record: Record,
     },
 }
 
@@ -137,6 +142,9 @@ pub(crate) fn step_from_json(
     let entity = members.read("entity", |json| notation.entity_from_text(text_from_json(json)?))?;
     let shapes = call_kind(kinds, entity).and_then(Shapes::of);
     let shapes = shapes.ok_or_else(|| NotationError::new("this is no call").within("entity"))?;
+    if json["answer"]["refused"]["status"].as_u64().is_some_and(|status| !(400..500).contains(&status)) {
+        return Err(NotationError::new("a refusal has a status from 400 to 499").within("answer"));
+    }
     let mut bytes = own_event(CALL_TAG, entity).bytes;
     for (name, shape) in names[1..].iter().zip([Step::SHAPE, shapes.answer]) {
         let mut writer = Writer::stored(u16::MAX, |piece: &[u8]| bytes.extend_from_slice(piece));

@@ -125,12 +125,15 @@ fn in_words(state: &Value) -> String {
     let progress = &state["progress"];
     let text = |member: &str| progress[member].as_str().unwrap_or_default();
     let status = progress["status"].as_u64().unwrap_or(0);
+    let is_tried = progress["attempts"] != 0;
     let phase = match (text("phase"), status) {
+        ("parked", 0) if !is_tried => "parked, because an undo has changed its body after it had left",
         ("parked", 200..300) => "parked, because the reply does not fit its type",
         ("parked", 300..=399) => "parked, because it was redirected",
         ("parked", 401 | 403 | 407..=409 | 421 | 425 | 429 | ..200 | 500..) => "parked after 23 hours",
         ("parked", _) => "parked, because it was refused after an attempt whose result is unknown",
         ("answered", _) => "answered, and waits for its hook",
+        ("waiting", 0) if is_tried => "waiting, because the receiver was not reached or gave no response",
         (phase, _) => phase,
     };
     let last = if status == 0 { String::new() } else { format!(", last status {status}") };

@@ -109,8 +109,10 @@ fn list(cluster: &Cluster, domain: Option<&str>, printer: &mut Printer<'_>) -> R
         }
     };
     for timer in stuck_timers.iter().filter(|timer| domain.is_none_or(|domain| timer.domain == domain)) {
-        let StuckTimer { domain, entity, due } = timer;
-        let text = || format!("{domain} {}: its timer is stuck, and was due at {due}", on_one_line(entity));
+        let StuckTimer { domain, entity, due, cause } = timer;
+        let cause = on_one_line(cause.as_deref().unwrap_or("its event leaves it due"));
+        let text =
+            || format!("{domain} {}: its timer is stuck, and was due at {due}; {cause}", on_one_line(entity));
         printer.answer(&json!({"stuck_timer": timer}), text)?;
     }
     Ok(())

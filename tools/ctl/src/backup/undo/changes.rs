@@ -16,6 +16,7 @@ use assize_wire::transaction::{Summary, events_in};
 use assize_wire::version::ENGINE;
 use serde_json::{Value, json};
 
+use super::calls::{Amended, amend};
 use super::spool_failed;
 use crate::backup::logged::Logged;
 use crate::difference::{Difference, Kind, Tally, Twice};
@@ -36,17 +37,25 @@ impl Changes {
         Changes { lines: BufWriter::new(lines), domains, is_json, tally: Tally::default(), overdue: None }
     }
 
-    /// These events were the stripe that is published.
+    /// These events were the stripe that is published. Returns the events that must follow them.
     pub(super) fn compare(
         &mut self,
         events: &[Logged],
         published: &Published,
         routing: Routing,
-    ) -> Result<(), Ended> {
+    ) -> Result<Vec<Logged>, Ended> {
         let mut outcomes = published.outcomes.iter();
+        let mut following: Vec<Logged> = Vec::new();
         for event in events {
             let now: Vec<Outcome<'_>> = outcomes.by_ref().take(events_in(&event.events).count()).collect();
-            let Some(mut difference) = self.difference(event, &now, routing) else { continue };
+            let difference = match amend(event, &now[0], &self.domains) {
+                Some(Amended { step, difference }) => {
+                    following.push(step);
+                    difference
+                }
+                None => self.difference(event, &now, routing),
+            };
+            let Some(mut difference) = difference else { continue };
             if event.is_of_catalog(&self.domains) {
                 return Err(Ended::No(format!(
                     "after this undo the tables have no room for the module that was published at {}. \
@@ -63,7 +72,7 @@ impl Changes {
             let line: String = self.line(event, &now, &difference, routing);
             writeln!(self.lines, "{line}").map_err(spool_failed)?;
         }
-        Ok(())
+        Ok(following)
     }
 
     fn difference(&self, event: &Logged, now: &[Outcome<'_>], routing: Routing) -> Option<Difference> {

@@ -9,7 +9,9 @@
 //! | `slot.rs` | the slots that are made of the remaining events |
 //! | `sweeps.rs` | where the sweeps run anew |
 //! | `changes.rs` | the events that come out differently |
+//! | `calls.rs` | the calls that have left |
 
+mod calls;
 mod changes;
 mod choice;
 mod slot;
@@ -241,8 +243,13 @@ impl Again<'_, '_> {
     fn run_next(&mut self) -> Result<(), Ended> {
         let slot: NextSlot = std::mem::take(&mut self.next);
         self.changes.overdue = slot.time().and_then(|time| overdue_timer(self.offline.states, time));
+        let mut following: Vec<Logged> = Vec::new();
         for (published, events) in self.offline.evaluate(slot)? {
-            self.changes.compare(&events, &published, self.offline.agreed.routing())?;
+            following.extend(self.changes.compare(&events, &published, self.offline.agreed.routing())?);
+        }
+        for event in following {
+            self.next.add(event);
+            self.run_next()?;
         }
         Ok(())
     }

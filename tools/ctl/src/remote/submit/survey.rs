@@ -1,6 +1,6 @@
 //! The first pass over a file: what it holds, before anybody is asked.
 
-use assize_domain::{DomainId, DomainRegistry, EngineReason, Payload};
+use assize_domain::{DomainId, DomainRegistry, EngineReason, Payload, calls};
 use assize_tools::events::{
     BadLines, EncodedEvent, Encoder, EventFile, FileError, GivenEvent, Recounts, Spellings, too_large,
 };
@@ -17,6 +17,8 @@ use crate::exit::Ended;
 #[derive(Default)]
 pub(super) struct Survey {
     pub(super) bad: BadLines,
+    /// The lines of `backup events` that the engine sends by itself: internal events, and the steps of calls.
+    pub(super) of_engine: BadLines,
     /// The pass has come to the file's end.
     pub(super) is_whole: bool,
     /// Events that this program cannot encode.
@@ -90,7 +92,10 @@ impl Survey {
                 }
             };
             survey.unencoded += u64::from(event.payload.is_none());
-            if is_internal(&event, domains) {
+            let is_logged = event.unseen.is_some_and(|given| given.origin.is_some());
+            if is_logged && (is_internal(&event, domains) || is_step(&event, domains)) {
+                survey.of_engine.add(event.place.line, "");
+            } else if is_internal(&event, domains) {
                 survey.bad.add(event.place.line, EngineReason::Internal.words());
             }
             if is_count {
@@ -137,6 +142,10 @@ fn is_internal(event: &EncodedEvent<'_>, domains: &DomainRegistry) -> bool {
             .newest_of(domain)
             .is_some_and(|known| assize_domain::is_internal(known.internal_events(), payload))
     })
+}
+
+fn is_step(event: &EncodedEvent<'_>, domains: &DomainRegistry) -> bool {
+    event.payload.is_some_and(|(domain, _, payload)| calls::is_step(payload, || domains.newest_of(domain)))
 }
 
 /// The bytes of a transaction's rows so far, and the entities that they name.

@@ -28,6 +28,15 @@ pub(super) fn triage<'a>(
     rejects: &mut Option<Rejects>,
 ) -> Result<Survey, Ended> {
     let mut survey = Survey::of(file, domains, encoder)?;
+    let of_engine: usize = survey.of_engine.count();
+    if command.resend && of_engine > 0 {
+        aside::say(format_args!(
+            "assizectl: {of_engine} internal events and steps of calls are left out: the cluster makes those anew"
+        ));
+        file.pass_over(survey.of_engine);
+        *encoder = Encoder::new(domains);
+        survey = Survey::of(file, domains, encoder)?;
+    }
     if command.key.is_none()
         && survey.unencoded > 0
         && (survey.read > 1 || survey.bad.count() > 0 || command.table.each_row.is_some())
