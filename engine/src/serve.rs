@@ -297,8 +297,6 @@ impl Life {
         let mut digests = Vec::new();
         let mut peers = PeerLog::new(&replica.agreed);
         let (orders, mut removed) = (asked.map_or_else(never, |asked| asked.orders.clone()), never());
-        let mut calls_ended = never();
-        let mut stopped_by = "";
         while halted < replica.mailboxes.len() {
             select! {
                 recv(seconds) -> _ => alarms.look(&replica, bulletin),
@@ -316,17 +314,13 @@ impl Life {
                         end_hung(&"a rule hangs, so the stop cannot finish and the process ends now. Nothing that was answered is lost")
                     }
                     Ok(Request::Stop(signal)) => {
-                        stopped_by = signal;
-                        calls_ended = calls.finish();
+                        calls.finish();
+                        tracing::info!(signal, "stopping: no more events are admitted");
+                        replica.stop();
                         end.get_or_insert(Ok(Next::Stop));
                     }
                     Err(_) => return Err(self.complain(&"the signal thread has ended without a word", Exit::Internal)),
                 },
-                recv(calls_ended) -> _ => {
-                    calls_ended = never();
-                    tracing::info!(signal = stopped_by, "stopping: no more events are admitted");
-                    replica.stop();
-                }
                 recv(replica.notices) -> notice => match notice.inspect(|it| post(it, &mut replica, bulletin, asked, &mut alarms)) {
                     Ok(Notice::Serving(_)) => {
                         serving += 1;
@@ -346,8 +340,7 @@ impl Life {
                     Ok(Notice::LogicMissing(slot, logic)) => {
                         log_missing(slot, logic, &replica.agreed);
                         replica.stop();
-                        let why = "the cluster has switched to logic that this program does not have";
-                        end = Some(Err(RingError::new(&why, Exit::DataDirectory)));
+                        end = Some(Err(RingError::new(&LOGIC_MISSING, Exit::DataDirectory)));
                     }
                     Ok(Notice::List(list)) => {
                         membership::follow(file, &mut replica, bulletin, list);
@@ -615,3 +608,5 @@ fn write_stages(path: &Path, stages: &StageHistograms) -> Result<(), String> {
 
 /// For so long a replica that was removed still tells clients where the members are.
 const LAST_WORDS: Duration = Duration::from_secs(2);
+
+const LOGIC_MISSING: &str = "the cluster has switched to logic that this program does not have";

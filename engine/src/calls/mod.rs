@@ -1,4 +1,4 @@
-//! The thread that makes the calls of rules while this replica leads (I1 to I9, I17). It keeps nothing that must survive it:
+//! The thread that makes the calls of rules while this replica leads (I1 to I9). It keeps nothing that must survive it:
 //! whatever it drops, the call's timer brings again.
 //!
 //! | file | is |
@@ -62,12 +62,13 @@ impl Calls {
         }
     }
 
-    /// Begins no more calls. The channel closes once those under way have been reported, or have taken too long.
-    pub(crate) fn finish(&mut self) -> Receiver<()> {
+    /// Begins no more calls, and waits a few seconds at most for the reports of those under way (I17).
+    pub(crate) fn finish(&mut self) {
         self.is_finished = true;
-        let Some(thread) = self.thread.take() else { return bounded(0).1 };
+        let Some(Thread { due, ended }) = self.thread.take() else { return };
         tracing::info!("stopping: the calls under way may end first");
-        thread.ended
+        drop(due);
+        let _ = ended.recv();
     }
 
     fn start(&self, replica: &Replica, bulletin: &Arc<Bulletin>) -> io::Result<Thread> {

@@ -28,10 +28,10 @@ pub(super) fn triage<'a>(
     rejects: &mut Option<Rejects>,
 ) -> Result<Survey, Ended> {
     let mut survey = Survey::of(file, domains, encoder)?;
-    let of_engine: usize = survey.of_engine.count();
-    if command.resend && of_engine > 0 {
+    let left_out: usize = survey.of_engine.count();
+    if command.resend && left_out > 0 {
         aside::say(format_args!(
-            "assizectl: {of_engine} internal events and steps of calls are left out: the cluster makes those anew"
+            "assizectl: {left_out} internal events and steps of calls are left out: the cluster makes those anew"
         ));
         file.pass_over(survey.of_engine);
         *encoder = Encoder::new(domains);
