@@ -146,7 +146,7 @@ def module(test, cluster, forms):
     forms.expect_complaints(500)
     test.check("module")
     forms.says("#summary", "1 alarm")
-    failed = [event["id"] for event in cluster.request(0, "/v1/failed")[1]["events"]]
+    failed = [event["id"] for event in json.loads(cluster.request(0, "/v1/failed")[1])["events"]]
     assert cluster.request(0, "/v1/failed/drop", {"ids": failed, "confirmed": True})[0] == 200
     test.step("a module's version, faults and fuel")
 
