@@ -43,7 +43,8 @@ fn events_sources(engine: &Engine) -> (Vec<String>, u64) {
 
 fn await_stuck(engine: &Engine) -> String {
     let status = ask_until(engine, "/v1/status", |status| status.body.contains("is stuck")).json();
-    status["troubles"][0].as_str().unwrap().to_owned()
+    let mut troubles = status["troubles"].as_array().unwrap().iter().filter_map(Value::as_str);
+    troubles.find(|trouble| trouble.contains("is stuck")).unwrap().to_owned()
 }
 
 #[test]

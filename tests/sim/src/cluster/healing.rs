@@ -303,8 +303,11 @@ impl ClusterWorld {
         world.run_until_acting("more checkpoints", 400_000, |world| {
             world.cluster.replicas[0].seen.checkpoints >= checkpoints
         });
-        // If it has fallen far behind, it copies a checkpoint, which the hung log must take.
         world.finish_without(Some(2));
+        // If it has fallen far behind, it copies a checkpoint, which the hung log must take.
+        world.wait("replica 2 has published all, or copies", |world| {
+            world.has_finished(2) || world.cluster.replicas[2].seen.taking_over > 0
+        });
         world.lose_runs_of_two();
         world.await_a_quarantine();
         world.cluster.replicas[2].disk.stuck_log = None;

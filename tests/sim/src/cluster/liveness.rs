@@ -127,7 +127,7 @@ impl ClusterWorld {
         due.count() + model.modules.timers()
     }
 
-    fn has_finished(&self, at: usize) -> bool {
+    pub(super) fn has_finished(&self, at: usize) -> bool {
         let replica = &self.cluster.replicas[at];
         // Nobody waits for the last events of a sender or a timer, but they would change the books during the count.
         let has_inside = replica.cores.iter().any(|core| core.leads() != Ballot::NONE && core.inside() > 0);
