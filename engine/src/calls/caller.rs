@@ -15,6 +15,7 @@ use tokio::sync::{RwLock, Semaphore};
 use tokio::time::timeout;
 
 use super::backlog::Backlog;
+use super::keys::Keys;
 use super::receiver::{Ended, Receiver};
 use super::troubles::Troubles;
 use crate::config::Destination;
@@ -24,6 +25,7 @@ pub(super) struct Caller {
     queues: BTreeMap<String, Queue>,
     gate: Arc<Gate>,
     gateway: Gateway,
+    keys: Keys,
     sweeps: Sweeps,
     notes: Mutex<Notes>,
     /// Each call reads it from its attempt to its report.
@@ -55,6 +57,7 @@ impl Caller {
         destinations: &BTreeMap<String, Destination>,
         gate: Arc<Gate>,
         gateway: Gateway,
+        keys: Keys,
         sweeps: Sweeps,
         bulletin: Arc<Bulletin>,
     ) -> Caller {
@@ -67,7 +70,7 @@ impl Caller {
         let queues = destinations.iter().map(|(name, it)| (name.clone(), queue(it))).collect();
         let troubles = Troubles::new(bulletin);
         let notes = Notes { taken: BTreeSet::new(), barred: Backlog::of_barred(), is_held: true, troubles };
-        Caller { queues, gate, gateway, sweeps, notes: Mutex::new(notes), under_way: RwLock::new(()) }
+        Caller { queues, gate, gateway, keys, sweeps, notes: Mutex::new(notes), under_way: RwLock::new(()) }
     }
 
     /// Returns when the replica ends, and the requests that are under way have had time for their reports (I17).
@@ -171,7 +174,7 @@ impl Caller {
     /// Submits a step, and waits for its answer.
     async fn step(&self, domain: DomainId, make: impl FnOnce(&dyn Calls) -> Payload) -> Option<AnswerOwned> {
         let Payload { version, bytes } = make(self.gate.live_domains.get().newest_of(domain)?.calls()?);
-        let events = Arc::new(vec![NewEvent::new(domain, version, bytes)]);
+        let events = Arc::new(vec![NewEvent::new(domain, version, bytes).with_key(self.keys.next())]);
         self.gateway.submit(events, Order::Any).await.ok()?.pop()?.answer
     }
 }

@@ -4,6 +4,7 @@
 //! | file | is |
 //! |---|---|
 //! | `caller.rs` | the way of one call: its attempt, its request and its report |
+//! | `keys.rs` | the keys of its steps |
 //! | `receiver.rs` | HTTP to one destination |
 //! | `secrets.rs` | its headers and signatures |
 //! | `backlog.rs` | by how long calls are postponed |
@@ -11,6 +12,7 @@
 
 mod backlog;
 mod caller;
+mod keys;
 mod receiver;
 mod secrets;
 mod troubles;
@@ -29,6 +31,7 @@ use crate::boot::Replica;
 use crate::config::{Config, ConfigError, ConfigFile, Destination};
 use crate::sweeper::Sweeps;
 use caller::Caller;
+use keys::Keys;
 use secrets::Secrets;
 
 /// Takes the calls that are due. Dropping it ends the thread.
@@ -78,8 +81,15 @@ impl Calls {
         let gate = Arc::clone(&replica.gate);
         let gateway =
             Gateway::new(replica.agreed.cluster, Arc::clone(bulletin), Arc::clone(&gate), STEPS_MAX);
-        let caller =
-            Caller::new(&self.destinations, gate, gateway.clone(), self.sweeps.clone(), Arc::clone(bulletin));
+        let keys = Keys::draw(replica.agreed.routing())?;
+        let caller = Caller::new(
+            &self.destinations,
+            gate,
+            gateway.clone(),
+            keys,
+            self.sweeps.clone(),
+            Arc::clone(bulletin),
+        );
         let (sender, due) = unbounded_channel();
         let (running, ended) = bounded(0);
         crew::spawn("caller", move || {

@@ -219,6 +219,9 @@ fn i16_an_undo_sends_no_call_again_that_has_left() {
     changed["event"]["withdraw"]["amount"] = 7.into();
     same["key"] = "another key".into();
     fs::write(site.data().with_file_name("corrected"), format!("{changed}\n{same}\n")).unwrap();
+    fs::write(site.data().with_file_name("import"), later.lines().nth(1).unwrap()).unwrap();
+    let told = own_ctl(&site, "restore backups --without import --data other --replica 0", 11);
+    assert!(told.contains("DIFFERS: this call has left, and now"), "{told}");
     fs::remove_dir_all(site.data()).unwrap();
     let told = own_ctl(&site, "restore backups --corrected corrected --data data --replica 0", 11);
     assert!(
@@ -242,6 +245,27 @@ fn i16_an_undo_sends_no_call_again_that_has_left() {
     let said = text(&ctl(&["submit", file.to_str().unwrap(), "--resend", "--http", &engine.http()], 0));
     assert!(said.contains("6 internal events and steps of calls are left out"), "{said}");
     assert_eq!(await_hooks(&engine, 1, 2)["paid"], 2);
+    engine.stop();
+}
+
+#[test]
+fn t6_calls_end_while_the_table_of_keys_is_full() {
+    let receiver = Receiver::start(accept);
+    let site = Site::new(Settings { cores: vec![vec![0]], ..Settings::small() });
+    site.application.set(Some("payouts"));
+    site.format(&["--warden-capacity", "64", "--entity-capacity", "1Ki"]);
+    let engine = site.start();
+    apply(&engine, open(1));
+    apply(&engine, withdraw(1, "p", 1));
+    let is_applied = |account: &u64| {
+        post(&engine, None, &json!({"domain": "payouts", "event": open(*account)})).json()["status"]
+            == "applied"
+    };
+    assert!((2..200).take_while(is_applied).count() < 64);
+    engine.stop();
+    site.more.replace(section(&receiver));
+    let engine = site.start();
+    assert_eq!(await_hooks(&engine, 1, 1)["paid"], 1);
     engine.stop();
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use assize_domain::calls::{Calls, Request};
+use assize_domain::calls::{Calls, Request, is_step};
 use assize_domain::{Domain, EntityId, Event, Notation, Payload, StreamTime};
 use assize_node::{CoreMessage, FailedWork};
 use assize_wal::memory::Random;
@@ -175,7 +175,13 @@ impl Caller {
             let Some((step, call)) = self.steps.pop_front() else { return };
             let model = &checkers.model;
             let deadline = model.time().max(EPOCH_NS + cluster.now_ns) + model.agreed.ttl_ns / 2;
-            (vec![event_of(DOMAIN.id(), self.random.next_u64().into(), deadline, &step.bytes)], call)
+            let number = self.random.next_u64();
+            // The operator's steps get such keys, too. Else a full table would keep a call parked for a TTL.
+            let key = match is_step(&step.bytes, || Some(&*DOMAIN)) {
+                true => model.agreed.routing.timer_key(number).0,
+                false => number.into(),
+            };
+            (vec![event_of(DOMAIN.id(), key, deadline, &step.bytes)], call)
         };
         events.iter().for_each(|event| checkers.submitted(event));
         connection.requests += 1;

@@ -1,6 +1,6 @@
 //! A call that has left does not leave again under the key that an undo gives it (I16).
 
-use assize_domain::calls::Amendment;
+use assize_domain::calls::{Amendment, is_step};
 use assize_domain::{DomainRegistry, Payload};
 use assize_wire::event::encode_event;
 use assize_wire::outcome::Outcome;
@@ -31,6 +31,13 @@ pub(super) fn amend(event: &Logged, now: &Outcome<'_>, domains: &DomainRegistry)
     encode_event(&mut events, key, StreamTime(event.time.0 + 1), attempt.domain(), version, &bytes)
         .expect("a step is short");
     Some(Amended { step: Logged { events, outcomes: Vec::new(), ..*event }, difference })
+}
+
+/// Whether an event has let a call leave. No other step has a response.
+pub(super) fn is_attempt(event: &Logged, domains: &DomainRegistry) -> bool {
+    let head = event.head();
+    is_step(head.payload(), || domains.newest_of(head.domain()))
+        && event.outcomes().any(|first| !first.response.is_empty())
 }
 
 const PARKED: &str = "this call has left with another body, so it is parked";

@@ -16,7 +16,7 @@ use assize_wire::transaction::{Summary, events_in};
 use assize_wire::version::ENGINE;
 use serde_json::{Value, json};
 
-use super::calls::{Amended, amend};
+use super::calls::{Amended, amend, is_attempt};
 use super::spool_failed;
 use crate::backup::logged::Logged;
 use crate::difference::{Difference, Kind, Tally, Twice};
@@ -83,7 +83,10 @@ impl Changes {
         };
         if first.status == Status::Applied && status == Status::Rejected && routing.is_timer_key(event.key())
         {
-            return Some(Difference::new(Kind::Timer, "at first this event of a timer was applied"));
+            return Some(match is_attempt(event, &self.domains) {
+                true => Difference::new(Kind::Outcome, "this call has left, and now it is parked or gone"),
+                false => Difference::new(Kind::Timer, "at first this event of a timer was applied"),
+            });
         }
         if first.status != status {
             return Some(Difference::new(Kind::Outcome, format!("at first it was {}", first.status)));
