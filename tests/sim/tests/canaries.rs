@@ -137,7 +137,7 @@ const CAUGHT: &[(Canary, Runs, u64, &str)] = &[
     (Canary::HookRunsAgain, Drawn(Kind::Calls), 0, "calls"),
     (Canary::RerunOutlastsKey, Drawn(Kind::Calls), 0, "failed"),
     (Canary::RerunStaysKept, Drawn(Kind::Calls), 0, "failed, checkpoint"),
-    (Canary::FailedNotRestored, Drawn(Kind::Calls), 2, "failed, checkpoint"),
+    (Canary::FailedNotRestored, Drawn(Kind::Calls), 3, "failed, checkpoint"),
     (Canary::TimersNotRebuilt, Script(World::beside_a_stuck_timer), 0, "liveness"),
     (Canary::OneShardFired, Script(World::beside_a_stuck_timer), 0, "liveness"),
     (Canary::FiredUnchecked, Script(World::beside_a_stuck_timer), 0, "outputs"),
