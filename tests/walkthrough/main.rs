@@ -222,7 +222,7 @@ fn profiles(top: &Path) -> String {
     dev["package"]
         .as_table_mut()
         .expect("a table")
-        .retain(|name, _| !name.starts_with("assize") && name != "wasmi");
+        .retain(|name, _| !name.starts_with("assize") && name != "ledger" && !name.starts_with("wasmi"));
     let profile = Table::from_iter([("dev".to_owned(), dev)]);
     Table::from_iter([("profile".to_owned(), profile.into())]).to_string()
 }

@@ -1,7 +1,7 @@
 //! How many cases a long test runs.
 //! `engine/docs/internals/contributing.md` has the table.
 
-/// Whether [`counted_cases`] are all: with `CI` or `ASSIZE_SWEEP` set.
+/// Whether [`counted_cases`] are all: with `ASSIZE_SWEEP` set, or with `CI` and without `ASSIZE_QUICK`.
 #[must_use]
 pub fn is_thorough() -> bool {
     share() < QUICK
@@ -30,10 +30,13 @@ pub fn counted_cases(all: u64) -> u64 {
 /// A swarm runs one in so many of its seeds.
 #[must_use]
 pub fn share() -> u64 {
-    match (std::env::var_os("ASSIZE_SWEEP"), std::env::var_os("CI")) {
-        (Some(_), _) => 1,
-        (None, Some(_)) => 10,
-        (None, None) => QUICK,
+    let is_set = |name: &str| std::env::var_os(name).is_some();
+    if is_set("ASSIZE_SWEEP") {
+        1
+    } else if is_set("CI") && !is_set("ASSIZE_QUICK") {
+        10
+    } else {
+        QUICK
     }
 }
 
