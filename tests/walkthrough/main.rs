@@ -160,8 +160,22 @@ fn leave_compiler_out(folder: &Path) {
     let path = folder.join("Cargo.toml");
     let manifest = fs::read_to_string(&path).expect("the author's manifest");
     let (before, after) = manifest.split_once("\nassize = { ").expect("the engine as a dependency");
-    fs::write(&path, format!("{before}\nassize = {{ default-features = false, {after}")).expect("editing it");
+    let edited = format!("{before}\n{WORKSPACE_FEATURES}assize = {{ default-features = false, {after}");
+    fs::write(&path, edited).expect("editing it");
 }
+
+/// What the compiler and the tests add to foreign crates in this workspace. With other features, these and all that
+/// use them would be built again, which only takes longer.
+const WORKSPACE_FEATURES: &str = r#"ahash = "0.8"
+crossbeam-utils = "0.8"
+digest = "0.10"
+hashbrown = { version = "0.17", default-features = false, features = ["default-hasher", "serde"] }
+libm = "0.2"
+rustix = { version = "1", features = ["mm", "param"] }
+serde = { version = "1", features = ["rc"] }
+slab = "0.4"
+smallvec = { version = "1", features = ["serde", "union"] }
+"#;
 
 fn read_page(path: &str) -> String {
     let path = tree::top().join(path);
@@ -222,7 +236,7 @@ fn profiles(top: &Path) -> String {
     dev["package"]
         .as_table_mut()
         .expect("a table")
-        .retain(|name, _| !name.starts_with("assize") && name != "ledger" && !name.starts_with("wasmi"));
+        .retain(|name, _| !name.starts_with("assize") && name != "ledger");
     let profile = Table::from_iter([("dev".to_owned(), dev)]);
     Table::from_iter([("profile".to_owned(), profile.into())]).to_string()
 }

@@ -12,7 +12,7 @@ use assize_sim::cluster::options::ClusterOptions;
 use assize_sim::cluster::runner::{Kind, STEPS};
 use assize_sim::cluster::sweep_cases::Mishap;
 use assize_sim::cluster::{ClusterWorld as World, scenario};
-use assize_sim::seeds::{caught, caught_by};
+use assize_sim::seeds::{caught, caught_by, is_thorough};
 use assize_wal::memory::Random;
 use assize_wire::Slot;
 use assize_wire::canary::{Canary, arm};
@@ -176,7 +176,8 @@ fn each_canary_is_found_out_by_its_checker() {
             continue;
         };
         println!("{canary:?} {seed} {:.200}", said.replace('\n', " "));
-        wrong.extend(run(seed).map(|said| format!("seed {seed} fails without {canary:?}, too: {said}")));
+        let unarmed = is_thorough().then(|| run(seed)).flatten();
+        wrong.extend(unarmed.map(|said| format!("seed {seed} fails without {canary:?}, too: {said}")));
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
