@@ -13,15 +13,15 @@ pub fn is_sweep() -> bool {
     share() == 1
 }
 
-/// So many seeds, cuts or kills of a directed test run: `all` in a sweep, and else a fifth. In CI they are at least
-/// twelve, because a short range often lists who fails, and how.
+/// So many seeds, cuts or kills of a directed test run: `all` in a sweep, and else a fifth. A thorough run has at
+/// least twelve, because a short range often lists who fails, and how.
 #[must_use]
 pub fn cases(all: u64) -> u64 {
     let least: u64 = if is_thorough() { all.min(12) } else { 0 };
     if is_sweep() { all } else { all.div_ceil(5).max(least) }
 }
 
-/// The same for a test that asserts what its cases reach together. CI runs all of those, so that it skips no assertion.
+/// The same for a test that asserts what its cases reach together. A thorough run has all, and skips no assertion.
 #[must_use]
 pub fn counted_cases(all: u64) -> u64 {
     if is_thorough() { all } else { cases(all) }
