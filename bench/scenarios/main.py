@@ -37,6 +37,7 @@ from . import (
     jobs,
     ledger,
     loads,
+    migration,
     modules,
     peers,
     rest,
@@ -55,16 +56,17 @@ SCENARIOS: list[Callable[..., Cases]] = [
     *(peers.databases, peers.aeron, peers.kafka, peers.tigerbeetle, calls.calls, shop.shop, applications.tpcc, ledger.ledger),
     *(absence.absence, absence.replacement, ledger.restoration, ages.ages, ages.tpcc_ages),
     *(modules.modules, modules.looping, modules.typescript, modules.trying, rules.rules, rules.backfill, rules.starts, jobs.jobs),
+    migration.migration,
     *(counts.scale, counts.forecast, counts.threads, counts.board, counts.typed),
 ]
 # These take long, repeat themselves, or come to the same each time.
 ONCE = {"soak", "large", "merge", "members", "callers", "latency", "kafka", "tigerbeetle", "scale", "forecast", "board", "typed"}
 ONCE |= {"aged", "rejoin", "flips", "holds", "ledger", "frozen", "requests", "restore", "sweep", "absence", "replacement", "restoration"}
-ONCE |= {"ages", "tpcc_ages", "backfill", "starts", "jobs"}
+ONCE |= {"ages", "tpcc_ages", "backfill", "migration", "starts", "jobs"}
 BUILDS = {"kafka": "--features kafka", "typed": "-p assize-typed --example transfers --config profile.dist.overflow-checks=true"}
 BUILDS["jobs"] = BUILDS["kafka"]
 BUILDS |= dict.fromkeys(["tpcc", "ledger", "absence", "replacement", "restoration", "flood", "sweep"], "--bins --example applications")
-BUILDS |= dict.fromkeys(["ages", "tpcc_ages", "modules", "looping", "typescript", "trying", "backfill", "starts"], BUILDS["ledger"])
+BUILDS |= dict.fromkeys(["ages", "tpcc_ages", "modules", "looping", "typescript", "trying", "backfill", "migration", "starts"], BUILDS["ledger"])
 
 Results = dict[tuple[str, bool], list[Figures]]
 """By case, and whether it is of the other build."""

@@ -79,7 +79,7 @@ class Postgres:
         for log in logs:
             log.unlink()
         rate = float(re.findall(r"tps = ([\d.]+)", printed)[0])
-        return {"events/s": rate} | {f"p{at} ms": times[len(times) * at // 100] for at in (50, 99)}
+        return {"events/s": rate} | {f"p{at} ms": times[len(times) * at // 100] for at in (50, 99)} | {"max ms": times[-1]}
 
     def cpu_ns(self) -> int:
         """Of all its processes, also those that have ended."""

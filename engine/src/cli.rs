@@ -7,7 +7,7 @@ use assize_wire::Slot;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 pub use crate::deploy::{ClusterCommand, InstallCommand};
-pub use crate::publish::{ClusterOptions, DevCommand, LogsCommand, PublishCommand};
+pub use crate::publish::{ClusterOptions, DevCommand, GenerateCommand, LogsCommand, PublishCommand};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -62,6 +62,8 @@ pub enum Command {
     New(NewCommand),
     /// Build the module in this folder, and put its rules in force in a running cluster
     Publish(PublishCommand),
+    /// Print the types of the module in this folder for a client. It needs no cluster
+    Generate(GenerateCommand),
     /// Serve the module in this folder on one replica, and publish it at each save
     Dev(DevCommand),
     /// Follow what the rules of a module print, and the causes of their faults

@@ -22,7 +22,7 @@ use assize_metrics::{Board, ShardNumbers, SweepReadings};
 use assize_module::{Fit, STACK_BYTES, Sweeping, at_once};
 use assize_node::sweep::{self, Advance, Halt, Job, MisfitSearch, Place, Searched, Sweep};
 use assize_shards::Scanned;
-use assize_wire::{DomainId, ShardId};
+use assize_wire::{DomainId, Hash, ShardId};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 
 use crate::boot::Replica;
@@ -73,8 +73,8 @@ pub(crate) struct Sweeps {
 
 /// A search that the repeat of a publish goes on with.
 struct PausedSearch {
-    /// That of the version which would fill the index.
-    description: Option<String>,
+    /// Those of the version that it is for. Other code may migrate otherwise.
+    version: (Option<String>, Option<Hash>),
     search: MisfitSearch,
     since: Instant,
 }
@@ -138,25 +138,25 @@ impl Sweeps {
         }
     }
 
-    /// Looks for a while whether all entities fit the indexes that this version would fill (A34).
+    /// Looks for a while whether all entities fit the new indexes and the migrations of a version (A34, Z46).
     pub(crate) fn fit(&self, filling: &dyn Domain) -> Fit {
-        let description = filling.description();
+        let version = (filling.description(), filling.module().map(|facts| facts.hash));
         let mut paused = self.search.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_current =
-            |it: &PausedSearch| it.description == description && it.since.elapsed() < SEARCH_KEPT_FOR;
+        let is_current = |it: &PausedSearch| it.version == version && it.since.elapsed() < SEARCH_KEPT_FOR;
         let mut search = paused.take().filter(is_current).map(|it| it.search).unwrap_or_default();
         let domains = self.host.gate.live_domains.get();
         let mut link = Link::new(&self.host);
         let began = Instant::now();
         while began.elapsed() < SEARCH_PAUSES_AFTER {
             match at_once(search.step(&mut link, &domains, &self.host.agreed, filling)) {
-                Ok(Searched::AllFit) => return Fit::All,
+                Ok(Searched::AllFit(moved)) => return Fit::All { moved },
+                Ok(Searched::Fails(why)) => return Fit::Fails(why),
                 Ok(Searched::Misfit(why)) => return Fit::Misfit(why),
                 Ok(Searched::GoesOn) => {}
                 Err(_) => break,
             }
         }
-        *paused = Some(PausedSearch { description, search, since: Instant::now() });
+        *paused = Some(PausedSearch { version, search, since: Instant::now() });
         Fit::Unknown
     }
 }

@@ -64,6 +64,7 @@ use crate::counters::Counters;
 use crate::exchange::{Exchange, Outbox};
 use crate::limits::STEP_EVENTS;
 use crate::parameters::Parameters;
+use crate::registrar::MigratingReads;
 use crate::registrar::{ReadAnswer, ReadRequest};
 use crate::rehearsal::Rehearsal;
 use crate::sources::Sources;
@@ -131,6 +132,7 @@ pub struct Shard {
     pub(crate) window: Window,
     own: OwnStripes,
     home: Home,
+    migrating_reads: MigratingReads,
     scratch: Scratch,
     clerk: Clerk,
 
@@ -281,6 +283,7 @@ impl Shard {
             window: Window::after(executed, config.entity_capacity.into()),
             own: OwnStripes::new(routing.shards),
             home: Home::new(shard, routing.shards, executed),
+            migrating_reads: MigratingReads::default(),
             scratch: Scratch::default(),
             clerk: Clerk::new(config.replica, config.members, executed),
             taking: None,
@@ -325,6 +328,7 @@ impl Shard {
             let home = self.home_of(wanted.domain, wanted.entity);
             assert!(home == self.rules.shard, "a read of entity {}, at home in shard {home}", wanted.entity);
         }
+        self.migrating_reads.note(&read, &self.rules.domains);
         self.home.push_read(read);
         self.serve_reads();
     }
@@ -543,7 +547,9 @@ impl Shard {
 
     /// The next read that is answered.
     pub fn poll_read(&mut self) -> Option<ReadAnswer> {
-        self.home.poll_answer()
+        let mut answer = self.home.poll_answer()?;
+        self.migrating_reads.migrate(&mut answer, &self.rules.domains);
+        Some(answer)
     }
 
     /// The highest slot through which every stripe has run, as far as this home is concerned, and given back its loans.

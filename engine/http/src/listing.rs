@@ -74,6 +74,8 @@ pub(crate) async fn list(
         Some(text) => first.continued_at(&text).map_err(|why| Problem::malformed(why.to_owned()))?,
         None => first,
     };
+    let renamed = cursor.kind.as_ref().and_then(|was| faces.domains().notation(domain)?.renamed_kind(was));
+    let cursor = Cursor { kind: renamed.map(str::to_owned).or(cursor.kind), ..cursor };
     cursor.kind.iter().try_for_each(|kind| check_kind(&faces.domains(), domain, kind))?;
     let within = faces.limits.request_timeout;
     timeout(within, page(&faces, cursor, limit.map_or(usize::MAX, |limit| limit.get() as usize)))

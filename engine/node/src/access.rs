@@ -90,7 +90,7 @@ impl EventName {
     #[must_use]
     pub fn is_known(&self, domains: &DomainRegistry) -> bool {
         let (domain, event) = self.parts();
-        let has = |domain| (0..=u8::MAX).any(|first| kind_of(domains, domain, first) == Some(event));
+        let has = |domain| (0..=u8::MAX).any(|first| is_called(domains, domain, first, event));
         domains.named(domain).is_some_and(has)
     }
 
@@ -113,6 +113,15 @@ fn unpadded(name: &[u8]) -> &str {
 fn kind_of(domains: &DomainRegistry, domain: DomainId, first: u8) -> Option<&'static str> {
     let mut notations = domains.notations(domain).rev().filter(|_| first != TIMER_TAG);
     notations.find_map(|notation| notation.event_kind(first))
+}
+
+/// Whether they have this name, or have had it (Z39).
+fn is_called(domains: &DomainRegistry, domain: DomainId, first: u8, name: &str) -> bool {
+    kind_of(domains, domain, first) == Some(name)
+        || domains
+            .notations(domain)
+            .next_back()
+            .is_some_and(|it| it.former_event_names(first).contains(&name))
 }
 
 /// Whether a right with this name is for the domain. A replica that has not loaded its modules serves none of them,
@@ -310,7 +319,8 @@ impl Caller {
             let Right::SubmitEvent(name) = right else { continue };
             let (of, event) = name.parts();
             if is_named(of, domain, domains) {
-                if kind == Some(event) || domains.newest_of(domain).is_none() {
+                let is_its = payload.first().is_some_and(|first| is_called(domains, domain, *first, event));
+                if is_its || domains.newest_of(domain).is_none() {
                     return Ok(());
                 }
                 lacked = kind.map(|kind| (of, kind));

@@ -29,16 +29,20 @@ pub(super) struct Loading {
     pub(super) failed: Sender<String>,
 }
 
+/// One whose compiler has the limits of this host.
+pub(super) fn new_loader(runtime: Runtime, machine_code: PathBuf) -> Loader {
+    // In a container the kernel may end all processes for the memory of one.
+    let share = assize_setup::memory().map_or(u64::MAX, |bytes| bytes / 4);
+    let most = CompilerLimits::MOST;
+    let limits = CompilerLimits { memory_bytes: most.memory_bytes.min(share), ..most };
+    Loader::new(runtime).storing_in(machine_code).within(limits, |logic, why| {
+        tracing::warn!(code = %"module-interpreted", %logic, why, "a module stays interpreted");
+    })
+}
+
 impl Loading {
     pub(super) fn run(&self, jobs: &Receiver<Job>) {
-        // In a container the kernel may end all processes for the memory of one.
-        let share = assize_setup::memory().map_or(u64::MAX, |bytes| bytes / 4);
-        let most = CompilerLimits::MOST;
-        let limits = CompilerLimits { memory_bytes: most.memory_bytes.min(share), ..most };
-        let mut loader =
-            Loader::new(self.runtime).storing_in(self.machine_code.clone()).within(limits, |logic, why| {
-                tracing::warn!(code = %"module-interpreted", %logic, why, "a module stays interpreted");
-            });
+        let mut loader = new_loader(self.runtime, self.machine_code.clone());
         for job in jobs {
             match job {
                 // A failure counts only once the version is wanted. It may have been removed already.

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use assize_gate::crew;
 use assize_http::{Publish, PublishOrder};
-use assize_module::{EventLimits, Runtime};
+use assize_module::{EventLimits, Runtime, STACK_BYTES};
 use assize_node::ModuleOutput;
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
@@ -37,10 +37,11 @@ impl Modules {
         let runtime = if config.modules.interpret { Runtime::Interpreter } else { Runtime::Compiler };
         let domains = replica.gate.live_domains.clone();
         let (failed, failures) = unbounded();
+        let machine_code = config.data_directory.join("machine-code");
         let loading = Loading {
             line: Arc::clone(&line),
             runtime,
-            machine_code: config.data_directory.join("machine-code"),
+            machine_code: machine_code.clone(),
             domains: domains.clone(),
             board: Arc::clone(&replica.board),
             sweeps: sweeps.clone(),
@@ -53,6 +54,7 @@ impl Modules {
         let publishing = Publishing {
             line: Arc::clone(&line),
             runtime,
+            machine_code,
             domains,
             limits,
             sweeps,
@@ -113,6 +115,7 @@ impl<T: Send + 'static> LazyThread<T> {
 
     fn give(&self, work: T) -> io::Result<()> {
         if let Some(run) = self.unstarted.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            // With a smaller stack the publisher would interpret the migrations that it tries.
             crew::spawn_as(std::thread::Builder::new().name(self.name.into()).stack_size(STACK_BYTES), run)?;
         }
         self.queue.try_send(work).map_err(|_| io::ErrorKind::WouldBlock.into())
@@ -121,6 +124,3 @@ impl<T: Send + 'static> LazyThread<T> {
 
 /// Each holds a file of up to 4 MiB.
 const WAITING_MAX: usize = 4;
-
-/// The checks of a description recur over its variants.
-const STACK_BYTES: usize = 8 << 20;

@@ -1,5 +1,6 @@
 //! The thread that checks and publishes modules, one after the other.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,11 +18,13 @@ use assize_wire::LogicVersion;
 use crossbeam_channel::Receiver;
 
 use super::line::Line;
+use super::loading::new_loader;
 use crate::sweeper::Sweeps;
 
 pub(super) struct Publishing {
     pub(super) line: Arc<Line>,
     pub(super) runtime: Runtime,
+    pub(super) machine_code: PathBuf,
     pub(super) domains: LiveDomains,
     pub(super) limits: EventLimits,
     pub(super) sweeps: Sweeps,
@@ -85,6 +88,9 @@ impl Publishing {
         // The caller's right is that for the name in the path.
         if candidate.name() != domain {
             return Err(format!("it has the rules of `{}`, not of `{domain}`", candidate.name()));
+        }
+        if candidate.migrates() {
+            new_loader(runtime, self.machine_code.clone()).compile_soon(&candidate);
         }
         Ok(candidate)
     }

@@ -137,6 +137,12 @@ impl Cluster {
         Some(status.shards.first()?.entities_capacity).filter(|capacity| *capacity != FormatArgs::UNLIMITED)
     }
 
+    /// What the leader says of a domain, if it has that and answers.
+    pub(super) fn describe(&mut self, domain: &str) -> Option<DomainAnswer> {
+        let leader = self.leader().ok()?;
+        self.get(&leader, &format!("/v1/domains/{domain}")).ok()
+    }
+
     /// The version of a module that is in force at a replica.
     pub(super) fn version(&self, address: &str, domain: &str) -> Result<u16, Trouble> {
         let answer: DomainAnswer = self.get(address, &format!("/v1/domains/{domain}"))?;

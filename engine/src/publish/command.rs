@@ -1,9 +1,10 @@
-//! The command lines of `assize publish`, `logs` and `dev`.
+//! The command lines of `assize publish`, `generate`, `logs` and `dev`.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use assize_ctl::Point;
+use assize_ctl::cli::Language;
 use assize_node::access::ModuleName;
 use clap::Args;
 
@@ -34,6 +35,10 @@ pub struct PublishCommand {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["file", "http", "back", "domain", "from"])]
     pub output: Option<PathBuf>,
 
+    /// Publish nothing, and compare the types with those in published-types.json. It needs no cluster
+    #[arg(long, conflicts_with_all = ["http", "output", "back", "domain", "from"])]
+    pub check: bool,
+
     /// A dry run.
     #[command(flatten)]
     pub dry_run: DryRunOptions,
@@ -41,7 +46,7 @@ pub struct PublishCommand {
 
 /// `assize publish --try`.
 #[derive(Clone, Debug, PartialEq, Args)]
-#[group(conflicts_with_all = ["http", "output", "back", "domain", "from"], requires = "place")]
+#[group(conflicts_with_all = ["http", "output", "check", "back", "domain", "from"], requires = "place")]
 pub struct DryRunOptions {
     /// Publish nothing, and show which events of this backup, folder of backups or archive would differ
     #[arg(long = "try", value_name = "BACKUP|URL")]
@@ -58,6 +63,21 @@ pub struct DryRunOptions {
     /// The file with the key of that archive
     #[arg(long, value_name = "FILE", default_value = "backup-key")]
     pub key_file: PathBuf,
+}
+
+/// `assize generate`.
+#[derive(Clone, Debug, PartialEq, Args)]
+pub struct GenerateCommand {
+    /// The client's language
+    #[arg(value_enum)]
+    pub language: Language,
+
+    /// A .wasm file [default: builds the rules in this folder]
+    pub file: Option<PathBuf>,
+
+    /// The file's package, in Java and Go [default: the domain's name]
+    #[arg(long, value_name = "NAME")]
+    pub package: Option<String>,
 }
 
 /// `assize logs`.

@@ -176,8 +176,8 @@ impl Watch {
     fn build_and_send(&mut self) -> Result<PublishAnswer, Failure> {
         let path = self.source.build_again(&mut self.builder)?;
         // The replica checks the module anyway, so this does only if it needs the name from there.
-        let (domain, file) =
-            self.source.domain().zip(fs::read(&path).ok()).map_or_else(|| checked(&path), Ok)?;
+        let named = || checked(&path).map(|checked| (checked.module.name().to_owned(), checked.file));
+        let (domain, file) = self.source.domain().zip(fs::read(&path).ok()).map_or_else(named, Ok)?;
         let answer = Order::new(domain, Wish::Module(file)).carry_out(&mut self.cluster);
         Ok(answer.map_err(|why| format!("{why}\n`assize dev --reset` begins again without any entities."))?)
     }

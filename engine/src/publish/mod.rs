@@ -8,26 +8,28 @@ mod logs;
 mod order;
 mod rust;
 mod source;
+mod types_file;
 mod typescript;
 
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
 
-use assize_api::PublishAnswer;
+use assize_api::{DomainAnswer, PublishAnswer};
 use assize_ctl::dry_run::{Period, Report};
 use assize_domain::DomainRegistry;
-use assize_module::{Candidate, MODULE_BYTES_MAX, Runtime};
+use assize_module::{Candidate, MODULE_BYTES_MAX, Plan, Runtime};
 use assize_tools::aside;
 
 use crate::exit::Exit;
 use cluster::Cluster;
 use command::DryRunOptions;
-pub use command::{ClusterOptions, DevCommand, LogsCommand, PublishCommand};
+pub use command::{ClusterOptions, DevCommand, GenerateCommand, LogsCommand, PublishCommand};
 pub(crate) use dev::dev;
 pub(crate) use logs::logs;
 use order::{Order, Wish};
 use source::Source;
+use types_file::TypesFile;
 
 /// Why the command ends without its rules.
 pub(crate) struct Failure {
@@ -50,7 +52,8 @@ impl From<String> for Failure {
 /// Returns what to tell the author.
 pub(crate) fn publish(command: &PublishCommand) -> Result<String, Failure> {
     if let Some(output) = &command.output {
-        let (name, file) = checked(&Source::here()?.build()?)?;
+        let Checked { module, file } = module_of(None)?;
+        let name = module.name();
         let shown = output.display();
         fs::write(output, &file).map_err(|error| format!("{shown} cannot be written: {}", error.kind()))?;
         return Ok(format!(
@@ -58,10 +61,26 @@ pub(crate) fn publish(command: &PublishCommand) -> Result<String, Failure> {
             file.len()
         ));
     }
+    if command.check {
+        return TypesFile::here().check(&module_of(command.file.as_deref())?.module);
+    }
     let mut cluster = Cluster::of(&command.cluster).map_err(Failure::usage)?;
-    let mut order = order_of(command)?;
+    let (mut order, module) = order_of(command)?;
     cluster.meet()?;
-    let PublishAnswer { domain, version, slot, .. } = order.carry_out(&mut cluster)?;
+    let plan = module.and_then(|module| plan_of(&module, &mut cluster));
+    if let Some(plan) = plan.as_ref().filter(|plan| plan.changes_types) {
+        aside::say(format_args!("{plan}"));
+    }
+    let mut answer = order.carry_out(&mut cluster)?;
+    TypesFile::record(&answer.domain, &mut cluster);
+    if plan.is_some_and(|plan| plan.empties_index) {
+        aside::say(format_args!(
+            "version {} has the new rules, and frees the pages of the dropped index",
+            answer.version
+        ));
+        answer = order.finish(&mut cluster)?;
+    }
+    let PublishAnswer { domain, version, slot, .. } = answer;
     for address in cluster.await_members(&domain, version) {
         aside::say(format_args!("assize: warning: {address} does not serve version {version} yet"));
     }
@@ -80,15 +99,36 @@ pub(crate) fn publish(command: &PublishCommand) -> Result<String, Failure> {
     })
 }
 
-fn order_of(command: &PublishCommand) -> Result<Order, Failure> {
+/// What the module would do to the types in force. If anything stands against it, the leader says so.
+fn plan_of(module: &Candidate, cluster: &mut Cluster) -> Option<Plan> {
+    let DomainAnswer { description, module: in_force, .. } = cluster.describe(module.name())?;
+    let plan = module.plan(description?.to_string().as_bytes()).ok()?;
+    Some(if in_force.is_some() { plan } else { plan.after_compiled_in() })
+}
+
+/// `assize generate`.
+pub(crate) fn generate(command: &GenerateCommand) -> Result<String, Failure> {
+    let Checked { module, .. } = module_of(command.file.as_deref())?;
+    assize_ctl::generate_for(&module.types(), command.language, command.package.as_deref())
+        .map_err(failure_of)
+}
+
+fn failure_of(ended: assize_ctl::exit::Ended) -> Failure {
+    match ended.exit() {
+        assize_ctl::exit::Exit::Usage => Failure::usage(ended.to_string()),
+        _ => ended.to_string().into(),
+    }
+}
+
+fn order_of(command: &PublishCommand) -> Result<(Order, Option<Candidate>), Failure> {
     if command.back {
         let domain = command.domain.clone().or_else(|| Source::here().ok()?.domain());
         let domain =
             domain.ok_or_else(|| Failure::usage("say which domain is to go back, with --domain NAME"))?;
-        return Ok(Order::new(domain, Wish::Back(command.from)));
+        return Ok((Order::new(domain, Wish::Back(command.from)), None));
     }
-    let (domain, file) = module_of(command)?;
-    Ok(Order::new(domain, Wish::Module(file)))
+    let Checked { module, file } = module_of(command.file.as_deref())?;
+    Ok((Order::new(module.name().to_owned(), Wish::Module(file)), Some(module)))
 }
 
 /// `assize publish --try`.
@@ -98,26 +138,29 @@ pub(crate) fn dry_run(
     domains: DomainRegistry,
 ) -> Result<Report, Failure> {
     let DryRunOptions { after, to, key_file, .. } = &command.dry_run;
-    let (_, file) = module_of(command)?;
+    let Checked { file, .. } = module_of(command.file.as_deref())?;
     // With less, modules are interpreted.
     assize_tools::host::allow_stack(assize_module::STACK_BYTES);
     let module = Candidate::of(&file, Runtime::Compiler)?;
     let period = Period { place, key_file, after: *after, to: *to };
-    assize_ctl::dry_run::dry_run(&module, &period, &domains.into()).map_err(|ended| match ended.exit() {
-        assize_ctl::exit::Exit::Usage => Failure::usage(ended.to_string()),
-        _ => ended.to_string().into(),
-    })
+    assize_ctl::dry_run::dry_run(&module, &period, &domains.into()).map_err(failure_of)
 }
 
-fn module_of(command: &PublishCommand) -> Result<(String, Vec<u8>), Failure> {
-    match &command.file {
+/// A module that loads, and its bytes.
+struct Checked {
+    module: Candidate,
+    file: Vec<u8>,
+}
+
+/// That of a file, or of the rules in this folder.
+fn module_of(file: Option<&Path>) -> Result<Checked, Failure> {
+    match file {
         Some(path) => checked(path),
         None => checked(&Source::here()?.build()?),
     }
 }
 
-/// The name of a module's domain, and its bytes.
-fn checked(path: &Path) -> Result<(String, Vec<u8>), Failure> {
+fn checked(path: &Path) -> Result<Checked, Failure> {
     let shown = path.display();
     let mut file = Vec::new();
     File::open(path)
@@ -130,7 +173,7 @@ fn checked(path: &Path) -> Result<(String, Vec<u8>), Failure> {
         )
         .into());
     }
-    let candidate =
+    let module =
         Candidate::of(&file, Runtime::Interpreter).map_err(|why| format!("{shown} is refused: {why}"))?;
-    Ok((candidate.name().to_owned(), file))
+    Ok(Checked { module, file })
 }

@@ -22,6 +22,8 @@ pub(super) struct Order {
     progress: String,
     /// Why the sweep was stuck before the last request.
     stuck: Option<String>,
+    /// The rules are in force, and only a version without their dropped indexes is still to come.
+    is_finishing: bool,
 }
 
 pub(super) enum Wish {
@@ -40,7 +42,15 @@ enum Attempt {
 impl Order {
     pub(super) fn new(domain: String, wish: Wish) -> Order {
         let is_once = matches!(wish, Wish::Back(None));
-        Order { domain, wish, is_once, is_in_doubt: false, progress: String::new(), stuck: None }
+        Order {
+            domain,
+            wish,
+            is_once,
+            is_in_doubt: false,
+            progress: String::new(),
+            stuck: None,
+            is_finishing: false,
+        }
     }
 
     pub(super) fn carry_out(&mut self, cluster: &mut Cluster) -> Result<PublishAnswer, String> {
@@ -60,6 +70,12 @@ impl Order {
             thread::sleep(pause);
             pause = PAUSE_MAX.min(pause * 3 / 2);
         }
+    }
+
+    /// Repeats the request until the dropped indexes are empty. Only then events no longer look into them (Z43).
+    pub(super) fn finish(&mut self, cluster: &mut Cluster) -> Result<PublishAnswer, String> {
+        self.is_finishing = true;
+        self.carry_out(cluster).map_err(|why| format!("the new rules are in force, but {why}"))
     }
 
     fn attempt(&mut self, cluster: &mut Cluster) -> Result<Attempt, String> {
@@ -120,6 +136,9 @@ impl Order {
         }
         // A leader lets a module pass an author's sweep that is stuck. So only a request after that was seen counts.
         match sweep.and_then(|sweep| sweep.stuck) {
+            Some(why) if self.stuck.is_some() && self.is_finishing => {
+                Err(format!("a backfill is stuck: {why}"))
+            }
             Some(why) if self.stuck.is_some() => Err(format!(
                 "the new rules of {} are not in force, because a backfill is stuck: {why}",
                 self.domain

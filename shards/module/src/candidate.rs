@@ -5,11 +5,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use assize_domain::Domain;
 use assize_domain::modules::FUEL_MAX;
-use assize_typed::modules::{Code, DESCRIPTION_BYTES_MAX, Description, Export, Import, Invocation, Types};
+use assize_typed::modules::{
+    Code, DESCRIPTION_BYTES_MAX, Description, Export, Import, Invocation, LayoutType, Types,
+};
 use assize_wire::Hash;
 
-use crate::changes;
-use crate::publish::Refusal;
+use crate::changes::{self, Language, Plan, at_rest};
+use crate::refusal::Refusal;
 use crate::rewrite::{Unfit, rewrite};
 use crate::runtime::{Loaded, Runtime};
 
@@ -19,6 +21,7 @@ pub struct Candidate {
     pub(crate) code: Arc<Loaded>,
     /// What it says of itself. It fills no index and runs no sweep: that depends on the version before it.
     pub(crate) description: Description,
+    pub(crate) language: Language,
 }
 
 impl Candidate {
@@ -27,7 +30,8 @@ impl Candidate {
     /// # Errors
     /// What is wrong with it, for its author.
     pub fn of(file: &[u8], runtime: Runtime) -> Result<Candidate, String> {
-        Candidate::of_code(Loaded::of(rewrite(file).map_err(|Unfit(why)| why)?, runtime)?)
+        let candidate = Candidate::of_code(Loaded::of(rewrite(file).map_err(|Unfit(why)| why)?, runtime)?)?;
+        Ok(Candidate { language: Language::of(file), ..candidate })
     }
 
     pub(crate) fn of_code(code: Arc<Loaded>) -> Result<Candidate, String> {
@@ -46,9 +50,9 @@ impl Candidate {
                 json.len()
             ));
         }
-        let description = at_rest(Description::from_json(&json)?);
+        let description = of_source(Description::from_json(&json)?);
         types_of(&description)?;
-        Ok(Candidate { code, description })
+        Ok(Candidate { code, description, language: Language::Rust })
     }
 
     /// Whether it has internal events or calls, or can ask for its caller.
@@ -56,6 +60,49 @@ impl Candidate {
         self.description.events.iter().any(|event| event.internal)
             || self.description.kinds.iter().any(|kind| kind.call.is_some())
             || self.code.imports(Import::Caller)
+    }
+
+    /// Whether it has a function from an earlier layout of a state.
+    #[must_use]
+    pub fn migrates(&self) -> bool {
+        self.description.kinds.iter().any(|kind| !kind.formers.is_empty())
+    }
+
+    /// Each of its types that must not follow those of `old`.
+    pub(crate) fn check(&self, old: &Description) -> Result<(), Refusal> {
+        let breaches = changes::breaches(old, &self.description, self.language);
+        if breaches.is_empty() { Ok(()) } else { Err(Refusal::Breaches(breaches)) }
+    }
+
+    /// What it runs under as the first version of its domain.
+    pub(crate) fn first(&self) -> Description {
+        changes::following_types(&changes::blank(&self.description), &self.description, &|_, _| false)
+    }
+
+    /// What a publish would do to a cluster that has this description.
+    ///
+    /// # Errors
+    /// Why that would refuse it.
+    pub fn plan(&self, published: &[u8]) -> Result<Plan, String> {
+        let old = at_rest(Description::from_json(published)?);
+        if old.name != self.name() {
+            return Err(format!(
+                "those are the types of `{}`, and these rules are of `{}`",
+                old.name,
+                self.name()
+            ));
+        }
+        types_of(&old)?;
+        self.check(&old).map_err(|refusal| refusal.to_string())?;
+        let new = changes::following(&old, &self.description, &|_, _| false)?;
+        types_of(&new)?;
+        Ok(Plan::of(&old, &new))
+    }
+
+    /// Its types for a tool that evaluates nothing.
+    #[must_use]
+    pub fn types(&self) -> impl Domain + use<> {
+        types_of(&self.description).expect("they were checked").domain(1, None)
     }
 
     /// The name of its domain.
@@ -72,14 +119,15 @@ impl Candidate {
         for kind in &mut self.description.kinds {
             kind.sweeping = kind.sweeps.iter().copied().max();
         }
-        types_of(&self.description).map(|_| self)
+        self.check(&changes::blank(&self.description)).map_err(|refusal| refusal.to_string())?;
+        types_of(&self.first()).map(|_| self)
     }
 
     /// It as the first version of its domain, outside any cluster. This waits for the compiler.
     #[must_use]
     pub fn domain(&self, version: u16) -> impl Domain + use<> {
         self.code.compile();
-        types_of(&self.description).expect("they were checked").domain(version, Some(self.code.clone()))
+        types_of(&self.first()).expect("they were checked").domain(version, Some(self.code.clone()))
     }
 
     /// Compiles it on this thread, unless that is done.
@@ -102,18 +150,12 @@ impl Candidate {
         let json =
             old.description().ok_or_else(|| format!("no module can take the place of `{}`", old.name()))?;
         let old = Description::from_json(json.as_bytes())?;
-        let breaches = changes::breaches(&at_rest(old.clone()), &self.description);
-        if !breaches.is_empty() {
-            return Err(Refusal::Breaches(breaches).to_string());
-        }
-        let mut new = self.description.clone();
-        new.reaches |= old.reaches;
+        self.check(&at_rest(old.clone())).map_err(|refusal| refusal.to_string())?;
+        let mut new =
+            changes::unfilled(&old, changes::following_types(&old, &self.description, &|_, _| false));
         for kind in &mut new.kinds {
             let Some(before) = old.kind(kind.number) else { continue };
             kind.sweeping = kind.sweeps.iter().copied().find(|number| !before.sweeps.contains(number));
-            for index in &mut kind.indexes {
-                index.filling = before.indexes.iter().all(|known| known.name != index.name || known.filling);
-            }
         }
         self.code.compile();
         Ok(Arc::new(types_of(&new)?.domain(u16::MAX, Some(self.code.clone()))))
@@ -133,11 +175,36 @@ pub fn described(json: &[u8], version: u16) -> Result<Arc<dyn Domain>, String> {
     Ok(Arc::new(types_of(&Description::from_json(json)?)?.domain(version, None)))
 }
 
-/// The same description once its indexes are whole and its sweeps are over.
-pub(crate) fn at_rest(mut description: Description) -> Description {
+/// The description that a replica serves, as a project records it: the same while a walk goes on and after it.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn recorded(json: &[u8]) -> Result<Description, String> {
+    Description::from_json(json).map(at_rest)
+}
+
+/// Without all that only a publish may set.
+fn of_source(description: Description) -> Description {
+    let mut description = Description { former_responses: Vec::new(), ..at_rest(description) };
+    let declared = |formers: &mut Vec<LayoutType>| {
+        formers.sort_by_key(|former| former.number);
+        for former in formers {
+            *former = LayoutType {
+                number: former.number,
+                holds: former.holds.clone(),
+                migrates: true,
+                ..LayoutType::default()
+            };
+        }
+    };
     for kind in &mut description.kinds {
-        kind.sweeping = None;
-        kind.indexes.iter_mut().for_each(|index| index.filling = false);
+        kind.filling = None;
+        kind.indexes.iter_mut().for_each(|index| index.alternate = false);
+        declared(&mut kind.formers);
+    }
+    for event in &mut description.events {
+        event.former_responses.clear();
+        declared(&mut event.formers);
     }
     description
 }

@@ -44,6 +44,8 @@ pub(crate) fn behind(first: EntityId, pieces: usize) -> EntityId {
 pub(crate) struct Record {
     pub(crate) code: Blob,
     pub(crate) description: Blob,
+    /// The code of the next rules, while its migrations give the entries of an index (Z44).
+    pub(crate) next_code: Option<Blob>,
     /// The version whose code `--back` takes, or 0.
     pub(crate) previous: u16,
 }
@@ -69,8 +71,8 @@ impl Blob {
 }
 
 impl Record {
-    pub(crate) fn blobs(&self) -> [Blob; 2] {
-        [self.code, self.description]
+    pub(crate) fn blobs(&self) -> impl Iterator<Item = Blob> + use<> {
+        [self.code, self.description].into_iter().chain(self.next_code)
     }
 
     /// `previous` (2 bytes), and for each blob its holder (2), its length (4) and its hash (32).
@@ -95,7 +97,12 @@ impl Record {
                 hash: Hash(take(&mut state)?),
             })
         };
-        Some(Record { code: blob(Sort::Code)?, description: blob(Sort::Description)?, previous })
+        Some(Record {
+            code: blob(Sort::Code)?,
+            description: blob(Sort::Description)?,
+            next_code: blob(Sort::Code),
+            previous,
+        })
     }
 }
 

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use assize_domain::modules::{CATALOG, ReadCatalog, Reply, Request};
-use assize_domain::{Domain, DomainRegistry, LogicVersion, LogicVersions};
-use assize_typed::modules::Description;
+use assize_domain::{Domain, DomainId, DomainRegistry, LogicVersion, LogicVersions};
+use assize_typed::modules::{Code, Description};
 
-use crate::candidate::types_of;
+use crate::candidate::{Candidate, types_of};
 use crate::catalog::{Catalog, Record};
 use crate::replica::{Replica, Silent, at_once, read_blob, read_sealed};
 use crate::runtime::{CompilerLimits, Loaded, Runtime, fuel_spent};
@@ -64,6 +64,13 @@ impl Loader {
         Loader { machine_code: Some(folder), ..self }
     }
 
+    /// Has a module compiled that is no version yet. The leader tries its migrations on all entities.
+    pub fn compile_soon(&self, module: &Candidate) {
+        let logic = LogicVersion { domain: DomainId(module.description.id), version: 0 };
+        let tell = self.tell_interpreted;
+        module.code.compile_soon(self.limits, self.machine_code.clone(), move |why| tell(logic, why));
+    }
+
     /// `domains` with the catalog, and with each of these versions that is a module. A module goes before a version of
     /// the program with the same number, because not every replica need have that program.
     ///
@@ -111,7 +118,14 @@ impl Loader {
         let code = Loaded::of(code, self.runtime).map_err(failed)?;
         let tell = self.tell_interpreted;
         code.compile_soon(self.limits, self.machine_code.clone(), move |why| tell(logic, why));
-        let module: Arc<dyn Domain> = Arc::new(types.domain(logic.version, Some(code)));
+        let mut next_code: Option<Arc<dyn Code>> = None;
+        if let Some(blob) = &record.next_code {
+            let code = Loaded::of(read_blob(replica, blob).await?.ok_or_else(damaged)?, self.runtime)
+                .map_err(failed)?;
+            code.compile_soon(self.limits, self.machine_code.clone(), move |why| tell(logic, why));
+            next_code = Some(code);
+        }
+        let module: Arc<dyn Domain> = Arc::new(types.domain_before(logic.version, Some(code), next_code));
         self.last = Some((record, Arc::clone(&module)));
         Ok(Some(module))
     }

@@ -3,20 +3,23 @@
 //! Nothing counts before the switch, so a publish may end at any step. A new leader does not resume one: its author
 //! repeats it. That changes nothing if the module is in force already.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use assize_domain::modules::{CATALOG, Reply, Request};
+use assize_domain::modules::{CATALOG, IndexName, Reply, Request};
 use assize_domain::{
     Domain, DomainId, DomainRegistry, EVENT_ENTITIES_MAX, EntityId, LogicVersion, LogicVersions,
 };
 use assize_typed::modules::Description;
 use assize_wire::limits::DOMAINS_MAX;
-use assize_wire::{Hash, Slot};
+use assize_wire::{EngineVersion, Hash, Slot};
 
-use crate::candidate::{Candidate, at_rest, types_of};
+use crate::candidate::{Candidate, types_of};
 use crate::catalog::{self, Blob, EVENT_HEAD_BYTES, PIECE_BYTES, Record, Sort, creating, id, removing};
 use crate::changes;
-use crate::replica::{Replica, Silent, read, read_blob, read_sealed};
+use crate::next::{Current, Next, NextCode, Stage, Step, Sweeping};
+use crate::refusal::Refusal;
+use crate::replica::{Replica, read, read_blob, read_sealed};
 use crate::runtime::{Loaded, Runtime};
 
 /// What a publisher needs of its replica, beside replies.
@@ -30,7 +33,7 @@ pub trait Leader: Replica {
     /// How far the sweep of a version is that has one.
     fn sweeping(&mut self, logic: LogicVersion) -> Sweeping;
 
-    /// Whether all entities fit the indexes that this version would fill.
+    /// Whether all entities fit the new indexes and the migrations of this version.
     fn fit(&mut self, filling: &dyn Domain) -> impl Future<Output = Fit>;
 
     /// Gives the replicas some time to load a version that was just sealed. Clients would else wait for that.
@@ -75,24 +78,18 @@ pub struct EventLimits {
     pub entities: usize,
 }
 
-/// How far a sweep is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sweeping {
-    /// It has ended.
-    Done,
-    /// It goes on.
-    UnderWay,
-    /// It waits at an entity whose event is not applied.
-    Stuck,
-}
-
 /// See [`Leader::fit`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fit {
     /// All do.
-    All,
+    All {
+        /// The indexes in which a migration would move one.
+        moved: BTreeSet<IndexName>,
+    },
     /// This names one that does not.
     Misfit(String),
+    /// This names one whose migration fails.
+    Fails(String),
     /// The search goes on when the author repeats the publish.
     Unknown,
 }
@@ -120,44 +117,6 @@ pub struct Published {
     pub stage: Stage,
 }
 
-/// See [`Published::stage`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
-    /// The wanted code is in force.
-    InForce,
-    /// A sweep must end first, perhaps the one for its new index. The author repeats the publish.
-    AwaitsSweep,
-}
-
-/// Why a publish has ended without its module.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
-    /// Each change that would misread what is stored.
-    #[error("it would misread what the cluster has stored:\n- {}", .0.join("\n- "))]
-    Breaches(Vec<String>),
-    /// The cluster cannot take it as it stands, and why.
-    #[error("{0}")]
-    Impossible(String),
-    /// Another publish has come first.
-    #[error("another version of this domain has come into force meanwhile")]
-    Overtaken,
-    /// The log has not taken its entities.
-    #[error("the log has not taken the module: see whether shard 0 or a disk is full")]
-    NotStored,
-    /// The module is probably in force, but the log has not taken the event that shows it.
-    #[error("the log takes no events, so the publish cannot be confirmed: see whether a disk is full")]
-    Unconfirmed,
-    /// This replica does not lead, or no longer. A switch that it has ordered may still be chosen.
-    #[error("this replica does not lead, or has lost the lead during the publish")]
-    NotLeading,
-}
-
-impl From<Silent> for Refusal {
-    fn from(_: Silent) -> Refusal {
-        Refusal::NotLeading
-    }
-}
-
 /// Takes one step towards a wish for the domain of this name. A replica runs one publish at a time.
 ///
 /// # Errors
@@ -168,51 +127,41 @@ pub async fn publish(leader: &mut impl Leader, name: &str, wish: &Wish) -> Resul
     };
     let domains = leader.domains();
     let together = check_cluster(&domains, &in_force, leader.limits()).map_err(Refusal::Impossible)?;
-    let current = Current::find(leader, &domains, &in_force, name).await?;
+    let current = find_current(leader, &domains, &in_force, name).await?;
     let next = match (wish, &current) {
-        (Wish::Module(new), None) => Next::first(new, &domains, &in_force).map_err(Refusal::Impossible)?,
-        (Wish::Module(new), Some(current)) => match current.towards(new)? {
-            Step::Stay(stage) => {
-                if stage == Stage::InForce {
-                    Writer { leader, together }.confirm(current.logic).await?;
+        (Wish::Module(new), None) => first(new, &domains, &in_force)?,
+        (Wish::Module(new), Some(current)) => {
+            match step_towards(leader, current, new, in_force.engine()).await? {
+                Step::Publish(next) => *next,
+                step => {
+                    let stage = if matches!(step, Step::Stay(Stage::InForce)) {
+                        Stage::InForce
+                    } else {
+                        Stage::AwaitsSweep
+                    };
+                    if stage == Stage::InForce {
+                        Writer { leader, together }.confirm(current.logic).await?;
+                    }
+                    let hash = current.record.map(|record| record.code.hash);
+                    return Ok(Published { version: current.logic.version, slot: None, hash, stage });
                 }
-                return Ok(current.staying(stage));
             }
-            Step::Publish(next) => *next,
-        },
+        }
         (Wish::Back(from) | Wish::BackOnce(from), Some(current)) if *from == current.logic.version => {
             if matches!(wish, Wish::BackOnce(_)) {
-                current.refuse_second_back(leader).await?;
+                refuse_second_back(leader, current.logic).await?;
             }
-            current.back(leader).await?
+            back(leader, current).await?
         }
         (Wish::Back(_) | Wish::BackOnce(_), Some(_)) => return Err(Refusal::Overtaken),
         (Wish::Back(_) | Wish::BackOnce(_), None) => {
             return Err(Refusal::Impossible(format!("the cluster has no domain `{name}`")));
         }
     };
-    // No name in a description stands before a colon.
-    if !in_force.engine().has_verbatim() && next.description.to_json().contains("\"verbatim\":") {
-        return Err(Refusal::Impossible(VERBATIM_NEEDS_UPGRADE.into()));
+    if let Wish::Module(new) = wish {
+        check_engine(in_force.engine(), new, &next.description)?;
     }
-    if !in_force.engine().tells_callers() && matches!(wish, Wish::Module(new) if new.knows_callers()) {
-        return Err(Refusal::Impossible(CALLERS_NEED_UPGRADE.into()));
-    }
-    let types = types_of(&next.description).map_err(Refusal::Impossible)?.domain(u16::MAX, None);
-    if let Some((current, reach)) =
-        current.as_ref().zip(types.reach()).filter(|_| matches!(wish, Wish::Module(_)))
-    {
-        if !reach.sweeps().is_empty() && !in_force.engine().carries_sweeps() {
-            return Err(Refusal::Impossible(SWEEP_NEEDS_UPGRADE.into()));
-        }
-        if next.stage == Stage::AwaitsSweep && reach.may_misfit() {
-            match leader.fit(&types).await {
-                Fit::All => {}
-                Fit::Unknown => return Ok(current.staying(Stage::AwaitsSweep)),
-                Fit::Misfit(why) => return Err(Refusal::Impossible(format!("{why}. {MISFIT_ADVICE}"))),
-            }
-        }
-    }
+    types_of(&next.description).map_err(Refusal::Impossible)?;
     let mut writer = Writer { leader, together };
     if in_force.get(CATALOG.domain).is_none() {
         writer.switch(CATALOG, None).await?;
@@ -263,186 +212,126 @@ fn check_cluster(
     }
 }
 
-/// The version of a domain that is in force.
-struct Current {
-    logic: LogicVersion,
-    description: Description,
-    /// None if it is compiled in.
-    record: Option<Record>,
-    sweeping: Sweeping,
+/// Refuses what some replicas of the cluster may not read yet.
+fn check_engine(engine: EngineVersion, new: &Candidate, description: &Description) -> Result<(), Refusal> {
+    let lacking = [
+        // No name in a description stands before a colon.
+        (!engine.has_verbatim() && description.to_json().contains("\"verbatim\":"), "the type `Verbatim`"),
+        (
+            !engine.tells_callers() && new.knows_callers(),
+            "a module that has calls or internal events, or can ask for its caller,",
+        ),
+        (!engine.carries_sweeps() && description.kinds.iter().any(|kind| kind.sweeping.is_some()), "a sweep"),
+        (
+            !engine.changes_types() && changes::needs_changes_of_types(description),
+            "a module that renames, retires or migrates anything, drops an index or changes a response",
+        ),
+    ];
+    lacking.iter().find(|(lacks, _)| *lacks).map_or(Ok(()), |(_, what)| {
+        let why =
+            format!("{what} needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`");
+        Err(Refusal::Impossible(why))
+    })
 }
 
-enum Step {
-    Stay(Stage),
-    Publish(Box<Next>),
+async fn find_current(
+    leader: &mut impl Leader,
+    domains: &DomainRegistry,
+    in_force: &LogicVersions,
+    name: &str,
+) -> Result<Option<Current>, Refusal> {
+    let taken =
+        || Refusal::Impossible(format!("no module can take the place of `{name}`: choose another `NAME`"));
+    if name == catalog::NAME {
+        return Err(taken());
+    }
+    let Some(logic) = in_force.iter().find(|logic| Some(logic.domain) == domains.named(name)) else {
+        return Ok(None);
+    };
+    let domain = domains.get(logic).ok_or(Refusal::Overtaken)?;
+    let json = domain.description().ok_or_else(taken)?;
+    let sweeps = domain.reach().is_some_and(|reach| reach.fills());
+    Ok(Some(Current {
+        logic,
+        description: Description::from_json(json.as_bytes()).map_err(Refusal::Impossible)?,
+        record: if domain.module().is_some() { read_sealed(leader, logic).await? } else { None },
+        sweeping: if sweeps { leader.sweeping(logic) } else { Sweeping::Done },
+    }))
 }
 
-/// The version that is to follow.
-struct Next {
-    code: NextCode,
-    description: Description,
-    previous: u16,
-    stage: Stage,
+fn first(new: &Candidate, domains: &DomainRegistry, in_force: &LogicVersions) -> Result<Next, Refusal> {
+    let Description { name, id, .. } = &new.description;
+    let holder = domains.newest_of(DomainId(*id)).map(|other| other.name()).filter(|other| other != name);
+    if let Some(other) = holder.or((DomainId(*id) == CATALOG.domain).then_some(catalog::NAME)) {
+        let why = format!("the domain `{other}` has the number {id} already: set another `const ID: u16`");
+        return Err(Refusal::Impossible(why));
+    }
+    if in_force.iter().filter(|logic| *logic != CATALOG).count() + 1 == DOMAINS_MAX {
+        return Err(Refusal::Impossible(TOO_MANY.into()));
+    }
+    new.check(&changes::blank(&new.description))?;
+    Ok(Next::with(new, new.first(), 0))
 }
 
-enum NextCode {
-    New(Arc<Loaded>),
-    Stored(Blob),
-}
-
-impl Next {
-    fn first(new: &Candidate, domains: &DomainRegistry, in_force: &LogicVersions) -> Result<Next, String> {
-        let Description { name, id, .. } = &new.description;
-        let holder = domains.newest_of(DomainId(*id)).map(|other| other.name()).filter(|other| other != name);
-        if let Some(other) = holder.or((DomainId(*id) == CATALOG.domain).then_some(catalog::NAME)) {
-            return Err(format!(
-                "the domain `{other}` has the number {id} already: set another `const ID: u16`"
-            ));
-        }
-        if in_force.iter().filter(|logic| *logic != CATALOG).count() + 1 == DOMAINS_MAX {
-            return Err(TOO_MANY.into());
-        }
-        let code = NextCode::New(Arc::clone(&new.code));
-        Ok(Next { code, description: new.description.clone(), previous: 0, stage: Stage::InForce })
+/// Tries new indexes and migrations on all entities first, where they could fail (A34, Z46). It returns
+/// [`Step::Search`] if that goes on when the author repeats the publish.
+async fn step_towards(
+    leader: &mut impl Leader,
+    current: &Current,
+    new: &Candidate,
+    engine: EngineVersion,
+) -> Result<Step, Refusal> {
+    let step = current.towards(new, None)?;
+    let Step::Search(description) = &step else { return Ok(step) };
+    check_engine(engine, new, description)?;
+    let types = types_of(description).map_err(Refusal::Impossible)?;
+    let domain = types.domain(u16::MAX, Some(new.code.clone()));
+    let fit = match domain.reach().is_some_and(|reach| reach.may_misfit() || reach.migrates()) {
+        true => leader.fit(&domain).await,
+        false => Fit::All { moved: BTreeSet::new() },
+    };
+    match fit {
+        Fit::All { moved } => current.towards(new, Some(&moved)),
+        Fit::Unknown => Ok(step),
+        Fit::Misfit(why) => Err(Refusal::Impossible(format!("{why}. {MISFIT_ADVICE}"))),
+        Fit::Fails(why) => Err(Refusal::Impossible(format!("{why}. {FAILURE_ADVICE}"))),
     }
 }
 
-impl Current {
-    async fn find(
-        leader: &mut impl Leader,
-        domains: &DomainRegistry,
-        in_force: &LogicVersions,
-        name: &str,
-    ) -> Result<Option<Current>, Refusal> {
-        let taken = || {
-            Refusal::Impossible(format!("no module can take the place of `{name}`: choose another `NAME`"))
-        };
-        if name == catalog::NAME {
-            return Err(taken());
-        }
-        let Some(logic) = in_force.iter().find(|logic| Some(logic.domain) == domains.named(name)) else {
-            return Ok(None);
-        };
-        let domain = domains.get(logic).ok_or(Refusal::Overtaken)?;
-        let json = domain.description().ok_or_else(taken)?;
-        let sweeps = domain.reach().is_some_and(|reach| reach.fills());
-        Ok(Some(Current {
-            logic,
-            description: Description::from_json(json.as_bytes()).map_err(Refusal::Impossible)?,
-            record: if domain.module().is_some() { read_sealed(leader, logic).await? } else { None },
-            sweeping: if sweeps { leader.sweeping(logic) } else { Sweeping::Done },
-        }))
+async fn refuse_second_back(leader: &mut impl Leader, logic: LogicVersion) -> Result<(), Refusal> {
+    if read(leader, &[id(Sort::Seal, logic)]).await? != [Some(vec![SEALED_GOING_BACK])] {
+        return Ok(());
     }
+    let version = logic.version;
+    Err(Refusal::Impossible(format!(
+        "version {version} has gone back already, so nothing was changed. To go one step further back, add \
+         --from {version}"
+    )))
+}
 
-    fn staying(&self, stage: Stage) -> Published {
-        let hash = self.record.map(|record| record.code.hash);
-        Published { version: self.logic.version, slot: None, hash, stage }
-    }
-
-    /// Its description as the next version inherits it.
-    fn inherited(&self) -> Description {
-        let mut description = self.description.clone();
-        if self.sweeping == Sweeping::Done {
-            return at_rest(description);
-        }
-        changes::forget_sweeps(&mut description);
-        description
-    }
-
-    fn towards(&self, new: &Candidate) -> Result<Step, Refusal> {
-        if let Some(next) = self.beside_stuck_index(new) {
-            return Ok(Step::Publish(Box::new(next)));
-        }
-        let whole = at_rest(self.description.clone());
-        let breaches = changes::breaches(&whole, &new.description);
-        if !breaches.is_empty() {
-            return Err(Refusal::Breaches(breaches));
-        }
-        let old = self.inherited();
-        let description = match changes::following(&old, new.description.clone()) {
-            // One of its two new sweeps may be the one that is under way.
-            Err(_) if self.sweeping == Sweeping::UnderWay => return Ok(Step::Stay(Stage::AwaitsSweep)),
-            description => description.map_err(Refusal::Impossible)?,
-        };
-        let has_code = self.record.is_some_and(|record| record.code.hash == Hash::of(&new.code.bytes));
-        if has_code && at_rest(description.clone()) == whole {
-            return Ok(Step::Stay(Stage::InForce));
-        }
-        // A sweep that is stuck may need just this module to go on.
-        if self.sweeping == Sweeping::UnderWay || changes::fills(&old) {
-            return Ok(Step::Stay(Stage::AwaitsSweep));
-        }
-        if self.sweeping == Sweeping::Stuck {
-            let filling = changes::filling(&old, &new.description);
-            let has_index =
-                filling.map(|_| "a sweep is stuck: mend it first, and then publish the new index".to_owned());
-            if let Some(why) = changes::abandons_sweep(&self.description, &description).or(has_index) {
-                return Err(Refusal::Impossible(why));
-            }
-        }
-        Ok(Step::Publish(Box::new(match (changes::filling(&old, &new.description), self.record) {
-            (None, record) => {
-                let previous = record.map_or(0, |_| self.logic.version);
-                Next {
-                    code: NextCode::New(Arc::clone(&new.code)),
-                    description,
-                    previous,
-                    stage: Stage::InForce,
-                }
-            }
-            (Some(description), Some(Record { code, previous, .. })) => {
-                Next { code: NextCode::Stored(code), description, previous, stage: Stage::AwaitsSweep }
-            }
-            (Some(_), None) => {
-                let why = "the rules in force are compiled in: publish them without the new index first, and then with it";
-                return Err(Refusal::Impossible(why.into()));
-            }
-        })))
-    }
-
-    /// While an index waits at an entity, a module without that index may come into force, and the index goes on
-    /// filling. Else no author could add the event that moves or removes the entity (A34).
-    fn beside_stuck_index(&self, new: &Candidate) -> Option<Next> {
-        let description = changes::still_filling(&self.description, &new.description)?;
-        let previous = self.logic.version;
-        let next =
-            Next { code: NextCode::New(Arc::clone(&new.code)), description, previous, stage: Stage::InForce };
-        (self.sweeping == Sweeping::Stuck).then_some(next)
-    }
-
-    async fn refuse_second_back(&self, leader: &mut impl Leader) -> Result<(), Refusal> {
-        if read(leader, &[id(Sort::Seal, self.logic)]).await? != [Some(vec![SEALED_GOING_BACK])] {
-            return Ok(());
-        }
-        let version = self.logic.version;
-        Err(Refusal::Impossible(format!(
-            "version {version} has gone back already, so nothing was changed. To go one step further back, add \
-             --from {version}"
-        )))
-    }
-
-    /// It waits for no sweep, since the rules in force may do harm.
-    async fn back(&self, leader: &mut impl Leader) -> Result<Next, Refusal> {
-        let none = || {
-            Refusal::Impossible(
-                "the cluster keeps no earlier module of this domain: publish the earlier source".into(),
-            )
-        };
-        let version = self.record.ok_or_else(none)?.previous;
-        let record = read_sealed(leader, LogicVersion { version, ..self.logic }).await?.ok_or_else(none)?;
-        let code = read_blob(leader, &record.code).await?.ok_or_else(none)?;
-        let earlier = Loaded::of(code, Runtime::Interpreter)
-            .and_then(Candidate::of_code)
-            .map_err(Refusal::Impossible)?;
-        let description =
-            changes::going_back(self.inherited(), &earlier.description).map_err(Refusal::Impossible)?;
-        Ok(Next {
-            code: NextCode::Stored(record.code),
-            description,
-            previous: record.previous,
-            stage: Stage::InForce,
-        })
-    }
+/// It waits for no sweep, since the rules in force may do harm.
+async fn back(leader: &mut impl Leader, current: &Current) -> Result<Next, Refusal> {
+    let none = || {
+        Refusal::Impossible(
+            "the cluster keeps no earlier module of this domain: publish the earlier source".into(),
+        )
+    };
+    let in_force = current.record.ok_or_else(none)?;
+    let version = in_force.previous;
+    let record = read_sealed(leader, LogicVersion { version, ..current.logic }).await?.ok_or_else(none)?;
+    let code = read_blob(leader, &record.code).await?.ok_or_else(none)?;
+    let earlier =
+        Loaded::of(code, Runtime::Interpreter).and_then(Candidate::of_code).map_err(Refusal::Impossible)?;
+    let description = changes::going_back(current.inherited(), &earlier.description).map_err(|why| {
+        Refusal::Impossible(format!("{why}: revert the rule in the source, keep the types, and publish that"))
+    })?;
+    Ok(Next {
+        code: NextCode::Stored(record.code),
+        next_code: in_force.next_code.map(NextCode::Stored),
+        description,
+        previous: record.previous,
+        stage: Stage::InForce,
+    })
 }
 
 /// Changes the catalog. It reads back what it has sent, because only the states say what the log has taken.
@@ -480,12 +369,13 @@ impl<L: Leader> Writer<'_, L> {
                 new
             })
         };
-        let code = match &next.code {
+        let mut blob_of_code = |code: &NextCode| match code {
             NextCode::New(code) => blob_of(Sort::Code, &code.bytes),
             NextCode::Stored(code) => *code,
         };
         let record = Record {
-            code,
+            code: blob_of_code(&next.code),
+            next_code: next.next_code.as_ref().map(blob_of_code),
             description: blob_of(Sort::Description, json.as_bytes()),
             previous: next.previous,
         };
@@ -568,7 +458,7 @@ impl<L: Leader> Writer<'_, L> {
             let Some(record) = state.and_then(|state| Record::parse(logic.domain, &state)) else { continue };
             // Without its seal nobody loads it, and with its record the next publish finds what is left.
             self.remove(id(Sort::Seal, logic), 1).await?;
-            for blob in record.blobs().iter().filter(|blob| !kept.contains(blob)) {
+            for blob in record.blobs().filter(|blob| !kept.contains(blob)) {
                 self.remove(blob.first(), blob.pieces()).await?;
             }
             self.remove(id(Sort::Record, logic), 1).await?;
@@ -587,15 +477,11 @@ impl<L: Leader> Writer<'_, L> {
     }
 }
 
-const VERBATIM_NEEDS_UPGRADE: &str =
-    "the type `Verbatim` needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
-const CALLERS_NEED_UPGRADE: &str = "a module that has calls or internal events, or can ask for its caller, needs engine version 10: \
-    finish the cluster's upgrade with `assizectl upgrade`";
-const SWEEP_NEEDS_UPGRADE: &str =
-    "a sweep needs engine version 10: finish the cluster's upgrade with `assizectl upgrade`";
-
 const MISFIT_ADVICE: &str =
     "Nothing has changed. Move or remove such entities, or begin `equal` with the field of the partition";
+
+const FAILURE_ADVICE: &str =
+    "Nothing has changed. Mend the function: `assize publish --try` shows all its failures";
 
 const TOO_MANY: &str = "a cluster has at most 8 domains, and the catalog of its modules is one of them";
 

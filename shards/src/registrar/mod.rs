@@ -12,4 +12,5 @@ mod turns;
 
 pub use read::{ReadAnswer, ReadEntity, ReadRequest};
 
+pub(crate) use read::MigratingReads;
 pub(crate) use turns::{TurnId, Turns};

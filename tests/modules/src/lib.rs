@@ -14,6 +14,10 @@
 //!
 //! If the description gives the kind a `timer`, a counter with a total of [`DOOMED`] is dropped at once. A sweep drops
 //! each counter with an odd total.
+//!
+//! [`meters`] is a second module, for changes of types.
+
+pub mod meters;
 
 use serde_json::{Value, json};
 

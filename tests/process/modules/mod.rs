@@ -1,6 +1,8 @@
 //! Rules that are published to stock replicas. The module is `tests/modules/`.
 
+mod changes;
 mod cluster;
+mod drawn_changes;
 #[cfg(feature = "long")]
 mod dry_run;
 mod failed;

@@ -50,6 +50,7 @@ use clap::CommandFactory;
 pub use backup::{Point, dry_run};
 use cli::{Cli, Command};
 use exit::{Ended, Exit};
+pub use generate::generate_for;
 use print::Printer;
 
 /// Runs `assizectl` with these domains: reads the command line, does what it says, returns the exit code.

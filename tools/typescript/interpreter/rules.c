@@ -7,7 +7,8 @@
 #include "tx.h"
 
 static const Shape *events;
-static const Shape *response;
+// By the numbers of the events.
+static const Shape *responses[UINT8_MAX + 1];
 static const Shape *timer;
 static JSValue rules;
 // By their kinds. Sweeps lie there by their numbers.
@@ -19,8 +20,14 @@ static JSAtom rejection_name;
 NATIVE(rules) {
     tx = JS_DupValue(context, arguments[0]);
     events = shape_in(arguments[1]);
-    response = shape_in(arguments[2]);
-    rules = JS_DupValue(context, arguments[3]);
+    rules = JS_DupValue(context, arguments[2]);
+    return JS_UNDEFINED;
+}
+
+NATIVE(responses) {
+    for (size_t at = 0; at < events->count && at <= UINT8_MAX; at++) {
+        responses[at] = shape_in(JS_GetPropertyUint32(context, arguments[0], at));
+    }
     return JS_UNDEFINED;
 }
 
@@ -42,15 +49,16 @@ int decide(JSContext *context, uint8_t *room, size_t bytes, uint64_t now, JSValu
         *otherwise = JS_NewInt32(context, MALFORMED);
         return -1;
     }
-    JSValue rule = JS_GetPropertyUint32(context, rules, room[0]);
+    uint8_t event = room[0];
+    JSValue rule = JS_GetPropertyUint32(context, rules, event);
     JS_SetProperty(context, tx, now_name, bytes_to_bigint(context, (uint8_t *)&now, sizeof now, false));
     JSValue answer = JS_Call(context, rule, JS_UNDEFINED, 2, arguments);
     JSValue thrown = JS_IsException(answer) ? JS_GetException(context) : property_of(context, tx, rejection_name);
     if (JS_IsException(answer) || !JS_IsNull(thrown)) {
-        *otherwise = call_script("rejected", 1, &thrown);
+        *otherwise = call_script("rejected", 2, (JSValue[]){thrown, JS_NewInt32(context, event)});
         return -1;
     }
-    int length = encode(context, response, STORED, answer, room);
+    int length = encode(context, responses[event], STORED, answer, room);
     if (length < 0) {
         *otherwise = call_script("misfit", 2, (JSValue[]){rule, JS_GetException(context)});
     }
@@ -99,6 +107,7 @@ int ask_sweep(JSContext *context, uint8_t *room, size_t bytes, uint32_t number) 
 void add_rule_functions(JSContext *context, JSValueConst native) {
     now_name = JS_NewAtom(context, "now");
     rejection_name = JS_NewAtom(context, "rejection");
-    LISTED(rules, 4);
+    LISTED(rules, 3);
+    LISTED(responses, 1);
     LISTED(hooks, 3);
 }

@@ -1,9 +1,10 @@
 // Calls to the outside. A call is an entity, and the engine keeps its field `progress` (`shards/typed/src/calls/`).
+import { layout, type Layout } from "./changes.js";
 import { checkMembers } from "./description.js";
 import type { Entity } from "./schema.js";
-import { type Declared, type Fields, t, type Type, type Value } from "./types.js";
+import { type Declared, type Fields, type Frozen, t, type Type, type Value } from "./types.js";
 
-export interface Call extends Pick<Entity, "kind" | "id" | "partition" | "partitioned" | "firstIsOptional"> {
+export interface Call extends Pick<Entity, "kind" | "id" | "partition" | "partitioned" | "firstIsOptional" | "was"> {
     /** The name of a section `[calls.NAME]` in the configuration of the replicas. */
     readonly to: string;
     /** What follows the URL of that section. */
@@ -16,7 +17,12 @@ export interface Call extends Pick<Entity, "kind" | "id" | "partition" | "partit
     readonly reply?: Declared;
     /** The hook may use any entity in the partitions of the call and of the ids in `keep`. */
     readonly reach?: boolean;
+    /** From 2 on, once `body` or `keep` has changed its bytes. `from` then adds the function for the open calls. */
+    readonly layout?: number;
 }
+
+/** The parts of a call that its author gives. */
+type Given = Pick<Call, "body" | "keep">;
 
 /** How a call has ended. It is `refused` only if no attempt can have taken effect. */
 export type Answer<Reply> = { ok: Reply } | { refused: { status: number; text: string } };
@@ -43,13 +49,19 @@ type Called<C extends Call> = Pick<C, Extract<keyof C, keyof Entity>> & {
         keep: C extends { keep: infer Keep extends Fields } ? Keep : Type<null, null>;
         progress: Type<Progress<Reply<C>> | null>;
     };
+    /** Adds a function that makes the call of an earlier layout. Its progress stays. */
+    from<const Old extends Given>(
+        number: number,
+        former: Old,
+        migrate: (old: Value<Old>) => Frozen<Value<Pick<C, Extract<keyof C, keyof Given>>>>,
+    ): Called<C>;
 };
 
 /** An entity that the cluster posts to a receiver, at least once and under one key. `tx.create` makes one. */
 export function call<const C extends Call>(declared: C): Called<C> {
-    const members = ["kind", "id", "to", "path", "body", "keep", "reply", "reach", "partition", "partitioned", "firstIsOptional"];
-    checkMembers("a call", declared, members);
-    const { to, path = "", body, keep = t.unit, reply = t.unit, reach = false, ...entity } = declared;
+    const ofEntity = ["kind", "id", "partition", "partitioned", "firstIsOptional", "was"];
+    checkMembers("a call", declared, [...ofEntity, "to", "path", "body", "keep", "reply", "reach", "layout"]);
+    const { to, path = "", body, keep = t.unit, reply = t.unit, reach = false, layout: number, ...entity } = declared;
     const progress = t.option({
         key: t.uuid,
         phase: t.enum("waiting", "sending", "parked", "answered"),
@@ -60,5 +72,16 @@ export function call<const C extends Call>(declared: C): Called<C> {
         in_doubt: t.bool,
         answer: t.option(t.enum({ ok: reply, refused: { status: t.u16, text: t.text(100) } })),
     });
-    return { ...entity, call: { to, path, reaches: reach }, state: { body, keep, progress } } as unknown as Called<C>;
+    const withState = (state: Declared): Called<C> => {
+        const from = (earlier: number, former: Given, migrate: (old: object) => object): Called<C> => {
+            if (number === undefined) {
+                throw new TypeError("a call that has `from` needs `layout: 2`");
+            }
+            const fields = { body: former.body, keep: former.keep ?? t.unit, progress };
+            return withState((state as Layout<Fields>).from(earlier, fields, (old) => ({ ...migrate(old), progress: old.progress }) as never));
+        };
+        // As a prototype, `from` is no member of the entity.
+        return Object.assign(Object.create({ from }) as Called<C>, entity, { call: { to, path, reaches: reach }, state });
+    };
+    return withState(number === undefined ? { body, keep, progress } : layout(number, { body, keep, progress }));
 }

@@ -16,7 +16,7 @@ use crate::agreed::Agreed;
 /// One walk of a version over its entities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Job {
-    /// It fills the new indexes. The next version waits for that (A13).
+    /// It fills new indexes, empties dropped ones, and migrates states. The next version waits for that (A13).
     Fill,
     /// It sends an author's event for each entity of a kind. The next version waits for that, too.
     Send(KindSweep),
@@ -54,7 +54,7 @@ impl Job {
 
     pub(super) fn tasks(self, domain: &dyn Domain, found: &[Found], agreed: &Agreed) -> Vec<Task> {
         let event_for = |entity: &Found| match self {
-            Job::Fill => match misfit(domain, entity) {
+            Job::Fill => match try_migration(domain, entity).err().or_else(|| misfit(domain, entity)) {
                 Some(why) => Some(Err(why)),
                 None => domain.reach()?.fill(entity.id).map(Ok),
             },
@@ -96,6 +96,13 @@ fn authors_event(domain: &dyn Domain, sweep: KindSweep, entity: &Found) -> Optio
         )),
         None => Ok(event),
     })
+}
+
+/// The indexes in which its migration would move an entity, or why that fails.
+pub(super) fn try_migration(domain: &dyn Domain, entity: &Found) -> Result<Vec<&'static str>, String> {
+    let tried = domain.reach().and_then(|reach| reach.try_migration(entity.id, &entity.state));
+    let name = || entity_in_words(domain, entity.id, &entity.state);
+    tried.unwrap_or(Ok(Vec::new())).map_err(|cause| format!("for {}, {cause}", name()))
 }
 
 /// Why an entity has no place in a new index, if it has none (A34).

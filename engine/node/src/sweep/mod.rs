@@ -8,7 +8,7 @@
 //! | `bookmark.rs` | how far a job is, and where the log keeps that |
 //! | `sender.rs` | the events of one ordered source |
 //! | `held_calls.rs` | the source that lets the calls of a restored cluster leave |
-//! | `misfits.rs` | the search for an entity that does not fit a new index |
+//! | `misfits.rs` | the search for an entity that does not fit a new index or a migration |
 //!
 //! The functions are `async` only so that the simulator can run them between its other events.
 

@@ -3,6 +3,7 @@
 mod bank;
 mod beside;
 mod callers;
+mod changes;
 mod compact;
 mod dates;
 mod encoding;

@@ -38,7 +38,7 @@ impl Context {
             return self.stop(Stopped::Failed(cause(import, arguments, bytes)));
         };
         // SAFETY: `with_host` holds the only other reference, and does not use it until it has taken this one away.
-        // No import calls the module, so two imports never overlap.
+        // An import calls only another instance, which has no host, so two imports never overlap.
         let host = unsafe { host.as_mut() };
         let mut memory = Memory { bytes, written: &mut self.written, price: IMPORT_PRICE };
         let result = catch_unwind(AssertUnwindSafe(|| host.import(import, arguments, &mut memory)));

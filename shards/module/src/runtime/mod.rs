@@ -30,8 +30,9 @@ use machine::Translation;
 /// Whether this build can compile modules.
 pub const HAS_COMPILER: bool = cfg!(feature = "compiler");
 
-/// Machine code runs on its caller's stack. A thread with a smaller one than this interprets.
-pub const STACK_BYTES: usize = machine::CODE_STACK_BYTES + (8 << 20);
+/// Machine code runs on its caller's stack. A thread with a smaller one than this interprets. A rule's import may run
+/// a migration, so there is room for two calls.
+pub const STACK_BYTES: usize = 2 * machine::CODE_STACK_BYTES + (8 << 20);
 
 /// The name of the thread that waits for the compiler. It catches its own panics.
 pub const COMPILER_THREAD: &str = "compiler";

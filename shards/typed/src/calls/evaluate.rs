@@ -12,10 +12,10 @@ use super::progress::{Phase, Record};
 use super::step::{CallEvent, Step, call_kind};
 use super::stored::{Shapes, StoredCall, write_progress};
 use crate::described::record::id_bytes;
+use crate::described::stored_state::add_mark;
 use crate::domain::Rules;
 use crate::entity::{Kind, MISFIT, split_state};
 use crate::envelope::{TIMER, Wrapped, inspect, own_event};
-use crate::reach::indexes;
 use crate::reason::OwnReason;
 use crate::{List, Time, Typed, Uuid};
 
@@ -25,13 +25,17 @@ pub(crate) struct CallsOf<'a, L>(pub(crate) &'a Typed<L>);
 impl<L: Rules> CallsOf<'_, L> {
     /// When a call should go out, or have its hook run.
     pub(crate) fn due_of_call(&self, entity: EntityId, state: &[u8]) -> Option<StreamTime> {
-        let record = StoredCall::of(call_kind(&self.0.called, entity)?, entity, state)?.record?;
+        let kind = call_kind(&self.0.called, entity)?;
+        let record =
+            StoredCall::of(kind, entity, &self.0.stored(kind, entity, state).current().ok()?)?.record?;
         Some(if record.phase == Phase::Parked { PARKED } else { StreamTime(record.due.0) })
     }
 
     /// The event that runs its hook. Until it is answered, only the start of a step, which the leader completes.
     pub(crate) fn event_of_call(&self, entity: EntityId, state: &[u8]) -> Option<Payload> {
-        let call = StoredCall::of(call_kind(&self.0.called, entity)?, entity, state)?;
+        let kind = call_kind(&self.0.called, entity)?;
+        let state = self.0.stored(kind, entity, state).current().ok()?;
+        let call = StoredCall::of(kind, entity, &state)?;
         if call.record?.phase != Phase::Answered {
             return Some(own_event(assize_domain::calls::CALL_TAG, entity));
         }
@@ -60,7 +64,7 @@ impl<L: Rules> CallsOf<'_, L> {
         let mut state_bytes = kind.state_bytes(self.0.version);
         keep.each_kind(self.0.version, &mut |named| {
             for kept in self.0.kinds_in_use.iter().filter(|kept| kept.number == named.number) {
-                follows |= indexes(kept).any(|index| index.since <= self.0.version);
+                follows |= kept.all_indexes().any(|index| index.since <= self.0.version);
                 state_bytes = state_bytes.max(kept.state_bytes(self.0.version));
             }
         });
@@ -87,7 +91,7 @@ impl<L: Rules> CallsOf<'_, L> {
     /// None if the step does not fit the call, or that is gone.
     fn advance(&self, event: &CallEvent<'_>, now: Time, view: View<'_>) -> Option<Verdict> {
         let CallEvent { kind, entity, step, answer } = *event;
-        let state = view.get(entity)?.to_vec();
+        let state = self.current(entity, &view.get(entity)?);
         let call = StoredCall::of(kind, entity, &state).expect(MISFIT);
         let before = call.record?;
         if let Step::Finish { .. } = step {
@@ -100,14 +104,25 @@ impl<L: Rules> CallsOf<'_, L> {
             view.remove(entity);
             return Some(Verdict::Applied);
         }
-        view.set(entity, call.progress_at, |out| {
-            write_progress(&record, if is_answered { answer } else { &[] }, out)
-        });
+        set_progress(
+            view,
+            kind,
+            entity,
+            &state[..call.progress_at],
+            &record,
+            if is_answered { answer } else { &[] },
+        );
         if matches!(step, Step::Attempt { .. }) {
             let state = view.get(entity).map(|state| state.to_vec());
             inspect(entity, state.as_deref(), |piece| view.respond(|out| out.extend_from_slice(piece)));
         }
         Some(Verdict::Applied)
+    }
+
+    /// A state in the layout in force, without its mark.
+    fn current(&self, entity: EntityId, state: &[u8]) -> Vec<u8> {
+        let Some(kind) = self.0.kinds.iter().find(|kind| kind.has(entity)) else { return state.to_vec() };
+        self.0.stored(kind, entity, state).current_or_fault().into_owned()
     }
 
     /// The call goes first, so the hook may create the next one under the same id.
@@ -132,7 +147,9 @@ impl<L: Rules> CallsOf<'_, L> {
     pub(crate) fn settle_calls(&self, payload: &[u8], now: Time, view: View<'_>) -> Verdict {
         // A restored cluster gives a timer's event another key, and finds the same state.
         let timed = match Wrapped::of(payload) {
-            Wrapped::Event(Some(timer), _) => view.before(timer).map(|state| [payload, &state[..]].concat()),
+            Wrapped::Event(Some(timer), _) => {
+                view.before(timer).map(|state| [payload, &self.current(timer, &state)].concat())
+            }
             _ => None,
         };
         self.open_calls(timed.as_deref().unwrap_or(&view.origin().0.to_le_bytes()), None, now, view)
@@ -143,7 +160,8 @@ impl<L: Rules> CallsOf<'_, L> {
         for entity in view.changed(|entity| call_kind(&self.0.called, entity).is_some()) {
             let kind = call_kind(&self.0.called, entity).expect("it was found so");
             let before = view.before(entity).filter(|_| finished != Some(entity));
-            let after: Option<Vec<u8>> = view.get(entity).map(|state| state.to_vec());
+            let before = before.map(|state| self.current(entity, &state));
+            let after = view.get(entity).map(|state| self.current(entity, &state));
             if before == after {
                 continue;
             }
@@ -157,10 +175,18 @@ impl<L: Rules> CallsOf<'_, L> {
             let head = [&self.0.signature.id.to_le_bytes()[..], &entity.0.to_le_bytes(), &Hash::of(origin).0];
             let hash = Hash::of(&[&head.concat()[..], call.body].concat());
             let key = Uuid(u128::from_le_bytes(hash.0.as_chunks().0[0]));
-            view.set(entity, call.progress_at, |out| write_progress(&Record::new(key, now), &[], out));
+            set_progress(view, kind, entity, &state[..call.progress_at], &Record::new(key, now), &[]);
         }
         Verdict::Applied
     }
+}
+
+/// `front` is all of the call's state that stands before its progress.
+fn set_progress(view: View<'_>, kind: &Kind, entity: EntityId, front: &[u8], record: &Record, answer: &[u8]) {
+    let mut state = front.to_vec();
+    write_progress(record, answer, &mut state);
+    add_mark(kind, entity, &mut state);
+    view.set(entity, 0, |out| out.extend_from_slice(&state));
 }
 
 fn has_hook(kind: &Kind) -> bool {

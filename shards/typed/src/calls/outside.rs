@@ -34,7 +34,8 @@ impl<L: Rules> Calls for Typed<L> {
 
     fn request(&self, entity: EntityId, state: &[u8]) -> Option<Request> {
         let kind = call_kind(&self.called, entity)?;
-        let call = StoredCall::of(kind, entity, state)?;
+        let state = self.stored(kind, entity, state).current().ok()?;
+        let call = StoredCall::of(kind, entity, &state)?;
         let record = call.record.filter(|record| matches!(record.phase, Phase::Waiting | Phase::Sending))?;
         let body = decode_whole(call.shapes.body, Reader::stored(call.body))?.to_string();
         Some(Request {
@@ -73,8 +74,10 @@ impl<L: Rules> Calls for Typed<L> {
     fn amend(&self, payload: &[u8], first: &[u8], now: &[u8]) -> Option<Amendment> {
         let CallEvent { kind, entity, step, .. } = CallEvent::parse(&self.called, payload)?;
         let Step::Attempt { .. } = step else { return None };
-        let left = StoredCall::of(kind, entity, inspected(first)??.1)?;
-        let call = StoredCall::of(kind, entity, inspected(now)??.1)?;
+        let first = self.stored(kind, entity, inspected(first)??.1).current().ok()?;
+        let now = self.stored(kind, entity, inspected(now)??.1).current().ok()?;
+        let left = StoredCall::of(kind, entity, &first)?;
+        let call = StoredCall::of(kind, entity, &now)?;
         let record = call.record.filter(|record| record.phase == Phase::Sending)?;
         let amend = |record: Record| Step::Amend { record }.payload(entity, &[]);
         if call.body != left.body {
@@ -116,7 +119,7 @@ fn drop_unknown_members(shape: &Shape, json: &mut Value) {
         }
         (Shape::Struct(parts) | Shape::Enum(parts), Value::Object(members)) => {
             members.retain(|name, json| {
-                let known = parts.iter().find(|part| part.name == name);
+                let known = parts.iter().find(|part| part.is_named(name));
                 known.inspect(|part| drop_unknown_members(part.shape, json)).is_some()
             })
         }

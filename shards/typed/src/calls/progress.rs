@@ -84,7 +84,8 @@ impl Record {
 }
 
 impl<R: Data> Data for Answer<R> {
-    const SHAPE: &'static Shape = &Shape::Enum(&[part("ok", R::SHAPE), part("refused", REFUSED)]);
+    const SHAPE: &'static Shape =
+        &Shape::Enum(&[Part::plain("ok", R::SHAPE), Part::plain("refused", REFUSED)]);
 
     fn read<'a>(reader: &mut Reader<'a, impl Note<'a>>) -> Option<Answer<R>> {
         match reader.byte()? {
@@ -121,16 +122,13 @@ impl<R: Data> Data for Progress<R> {
     }
 }
 
-const REFUSED: &Shape = &Shape::Struct(&[part("status", u16::SHAPE), part("text", <Text<100>>::SHAPE)]);
-
-const fn part(name: &'static str, shape: &'static Shape) -> Part {
-    Part { name, since: 1, shape }
-}
+const REFUSED: &Shape =
+    &Shape::Struct(&[Part::plain("status", u16::SHAPE), Part::plain("text", <Text<100>>::SHAPE)]);
 
 /// The fields of a [`Record`], and one more.
 const fn with_answer(answer: &'static Shape) -> [Part; 8] {
     let Shape::Struct(fields) = Record::SHAPE else { unreachable!() };
-    let mut parts = [part("answer", answer); 8];
+    let mut parts = [Part::plain("answer", answer); 8];
     parts.split_at_mut(7).0.copy_from_slice(fields);
     parts
 }

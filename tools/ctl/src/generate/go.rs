@@ -93,7 +93,18 @@ impl File<'_> {
             rows.push((comment("\t", &own, &field.about), vec![own, self.name(&field.of), tag]));
         }
         let mut text: String = structure(name, &rows);
-        let Some(tag) = record.tag.as_deref().map(literal) else { return Ok(text) };
+        let Some(tag) = record.tag.as_deref().map(literal) else {
+            // After a migration a member may be gone, and must not pass for a zero.
+            if definition.is_read && !record.marks().is_empty() {
+                text += &format!(
+                    "\nfunc (r *{name}) UnmarshalJSON(text []byte) error {{\n\tif !typed.MembersOf(text).Has({}) {{\n\
+                     \t\treturn typed.ErrUnknownChoice\n\t}}\n\ttype members {name}\n\
+                     \treturn assize.Value(text).Decode((*members)(r))\n}}\n",
+                    joined(record.marks().into_iter().map(literal), ", ")
+                );
+            }
+            return Ok(text);
+        };
         // The type `members` has none of these methods, so they do not call themselves.
         let (alias, written, read) = match record.body {
             Body::Members => (format!("\ttype members {name}\n"), "members(r)", "(*members)(r)"),

@@ -17,6 +17,7 @@ mod schema;
 mod text;
 mod typescript;
 
+use assize_domain::Domain;
 use serde_json::{Value, json};
 
 use crate::cli::{GenerateCommand, Language};
@@ -39,6 +40,21 @@ pub(crate) fn generate(command: &GenerateCommand, printer: &mut Printer<'_>) -> 
         .map_err(|why| Ended::No(format!("cannot generate types for {}: {why}", command.domain)))?;
     printer.answer(&json!({"file": file, "source": source}), || source.trim_end().to_owned())?;
     Ok(Exit::Success)
+}
+
+/// The same file for a domain that no cluster need have.
+///
+/// # Errors
+/// The package is no name of that language, or the language cannot hold a type.
+pub fn generate_for(domain: &dyn Domain, language: Language, package: Option<&str>) -> Result<String, Ended> {
+    check_package(language, package).map_err(Ended::Usage)?;
+    let schema = domain.notation().and_then(|notation| notation.schema());
+    let document =
+        json!({"name": domain.name(), "schema": schema.map(|it| it.for_callers().to_json(domain))});
+    let generated = write(language, &document, package);
+    generated
+        .map(|it| it.source)
+        .map_err(|why| Ended::No(format!("cannot generate types for {}: {why}", domain.name())))
 }
 
 fn write(language: Language, domain: &Value, package: Option<&str>) -> Result<Generated, String> {

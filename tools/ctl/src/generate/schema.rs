@@ -52,8 +52,9 @@ pub(super) fn read(document: &Value, reserved: &str) -> Result<Domain, String> {
 
 fn head(document: &Value) -> Vec<String> {
     let name: &str = document["name"].as_str().unwrap_or_default();
-    let newest: u64 = items(&document["versions"]).filter_map(Value::as_u64).max().unwrap_or(1);
-    let mut lines = vec![format!("The types of the domain {name}, version {newest}.")];
+    let newest = items(&document["versions"]).filter_map(Value::as_u64).max();
+    let version = newest.map(|newest| format!(", version {newest}")).unwrap_or_default();
+    let mut lines = vec![format!("The types of the domain {name}{version}.")];
     let reasons = items(&document["schema"]["reason"]["anyOf"]);
     let reasons: Vec<String> =
         reasons.map(|reason| format!("{}: {}", reason["const"], about(reason))).collect();

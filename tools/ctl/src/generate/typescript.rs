@@ -85,15 +85,25 @@ impl File<'_> {
             Form::Record(record) => {
                 let declared: String = record.fields.iter().map(|field| self.declared(field)).collect();
                 let read: String = record.fields.iter().map(|field| self.read_member(field)).collect();
-                (format!("interface {name} {{\n{declared}}}"), format!("    return {{\n{read}    }};\n"))
+                // After a migration a member may be gone, and must not pass for NaN or undefined.
+                let required = record.fields.iter().filter(|field| !field.is_optional);
+                let lacks = joined(
+                    required.map(|field| format!("!Object.hasOwn(json, {})", literal(&field.name))),
+                    " || ",
+                );
+                let check = match lacks.is_empty() {
+                    true => String::new(),
+                    false => format!("    if ({lacks}) {{\n    {}    }}\n", throw_unknown(name)),
+                };
+                (
+                    format!("interface {name} {{\n{declared}}}"),
+                    format!("{check}    return {{\n{read}    }};\n"),
+                )
             }
             Form::Choice(choice) => {
                 let (types, lines): (Vec<String>, String) =
                     choice.iter().map(|at| self.alternative(*at)).unzip();
-                let last = format!(
-                    "    throw new TypeError(\"this is no {name} that the file knows: generate it again\");\n"
-                );
-                (format!("type {name} = {};", types.join(" | ")), lines + &last)
+                (format!("type {name} = {};", types.join(" | ")), lines + &throw_unknown(name))
             }
         };
         let reader: String = format!("\nfunction _read{name}(json: any): {name} {{\n{reading}}}\n");
@@ -182,6 +192,10 @@ impl File<'_> {
             },
         }
     }
+}
+
+fn throw_unknown(name: &str) -> String {
+    format!("    throw new TypeError(\"this is no {name} that the file knows: generate it again\");\n")
 }
 
 /// A member's name in a type or in an object. Without brackets, `__proto__` would set the object's prototype.

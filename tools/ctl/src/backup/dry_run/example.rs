@@ -36,7 +36,7 @@ pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> Strin
         |entity| rules.domains.notation(domain).and_then(|it| it.kind_of(entity)).unwrap_or_default();
     // Where the end differs, so do all states.
     if run.ended == new.run.ended {
-        let mut states = run.other_states(new.run).filter(|state| !rules.is_page(state.entity));
+        let mut states = rules.other_states(*run, new.run);
         for OtherState { entity, old, new } in states.by_ref().take(STATES_MAX) {
             let kind = kind_of(entity);
             for (side, state) in [("old", old), ("new", new)] {

@@ -12,10 +12,12 @@
 //! | `new_rules.rs` | runs an event on those |
 //! | `slot.rs` | walks through a slot, and compares |
 //! | `last_states.rs` | tries new indexes and sweeps on the entities at the end |
+//! | `migrations.rs` | tries migrations on those |
 //! | `example.rs`, `report.rs` | what the author reads |
 
 mod example;
 mod last_states;
+mod migrations;
 mod new_rules;
 mod past;
 mod report;
@@ -84,6 +86,7 @@ pub fn dry_run(
         })?;
         dry_run.try_last_states(&mut states, &source.backup.agreed)
     })?;
+    dry_run.check_last_version()?;
     if dry_run.lacks_domain() {
         return Err(Ended::Usage(format!(
             "the cluster of {} had no domain {} then, so nothing was tried",
@@ -91,8 +94,10 @@ pub fn dry_run(
             module.name()
         )));
     }
-    let report = Report { lacks, ..dry_run.report };
-    if report.kinds.is_empty() && report.lacks.is_empty() && report.of_last_states.is_empty() {
+    let mut report = dry_run.report;
+    report.lacks.extend(lacks);
+    let has_tried = !report.kinds.is_empty() || report.migrations.has_tried();
+    if !has_tried && report.lacks.is_empty() && report.of_last_states.is_empty() {
         return Err(Ended::Usage(format!(
             "{} has no event of {}{}, so nothing was tried. A backup has only the events since its checkpoint, and \
              `assizectl backup list` shows their slots",

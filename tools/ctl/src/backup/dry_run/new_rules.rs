@@ -10,7 +10,7 @@ use assize_wire::submitters::Submitter;
 use assize_wire::{EngineVersion, EntityId, LogicVersion, LogicVersions, StreamTime};
 
 use super::past::Past;
-use super::runs::{Run, RunAt, Runs};
+use super::runs::{OtherState, Run, RunAt, Runs};
 use crate::stopped::guarded;
 
 /// The new rules in the place of one old version.
@@ -84,6 +84,31 @@ impl NewRules {
 
     pub(super) fn domain(&self) -> &dyn Domain {
         self.domains.get(self.new).expect("it was adopted")
+    }
+
+    pub(super) fn old_domain(&self) -> &dyn Domain {
+        self.old_domains.get(self.old).expect("the new rules were fitted to it")
+    }
+
+    /// The entities that the two runs leave in other states, once those are migrated. Pages do not count.
+    pub(super) fn other_states<'a>(
+        &'a self,
+        old: Run<'a>,
+        new: Run<'a>,
+    ) -> impl Iterator<Item = OtherState<'a>> {
+        old.other_states(new).filter(|&OtherState { entity, old, new }| {
+            // This also migrates, and leaves retired fields out.
+            let shown = |state: Option<&[u8]>| self.domain().notation()?.state_to_json(entity, state?);
+            !self.is_page(entity) && (shown(old).is_none() || shown(old) != shown(new))
+        })
+    }
+
+    /// Responses of two types are the same if their JSON is.
+    pub(super) fn is_same_response(&self, old: Run<'_>, new: Run<'_>) -> bool {
+        let shown =
+            |run: Run<'_>| self.domains.response_to_json(self.new.domain, run.ended, None, run.response);
+        old.response == new.response
+            || shown(old).is_some_and(|json| !json.is_null() && Some(json) == shown(new))
     }
 
     pub(super) fn is_page(&self, entity: EntityId) -> bool {

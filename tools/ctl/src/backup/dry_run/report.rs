@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use assize_module::Plan;
 use assize_tools::shown::harmless;
 use assize_wire::manifest::Manifest;
 use assize_wire::outcome::Status;
 
+use super::migrations::Migrations;
 use super::new_rules::Tried;
 use crate::print::utc;
 
@@ -25,6 +27,9 @@ pub struct Report {
     pub(super) lacks: Vec<String>,
     /// What new indexes and sweeps would change, or where they would fail.
     pub(super) of_last_states: Vec<String>,
+    pub(super) migrations: Migrations,
+    /// What a publish would do to the last types.
+    pub(super) plan: Option<Plan>,
 }
 
 /// Slots that follow each other.
@@ -60,7 +65,10 @@ impl Report {
     /// Whether every event was tried, and came out as before (Z22).
     #[must_use]
     pub fn is_same(&self) -> bool {
-        self.lacks.is_empty() && self.of_last_states.is_empty() && self.sum(Finding::Same) == self.events()
+        self.lacks.is_empty()
+            && !self.migrations.has_failed()
+            && self.of_last_states.is_empty()
+            && self.sum(Finding::Same) == self.events()
     }
 
     /// The next slot belongs to the period.
@@ -133,6 +141,7 @@ impl fmt::Display for Report {
         for example in self.kinds.values().flat_map(|kind| kind.examples.values().flatten()) {
             writeln!(f, "{}\n", harmless(example))?;
         }
+        write!(f, "{}", self.migrations)?;
         self.write_table(f)?;
         writeln!(f, "\nAn event may use {} fuel.", self.fuel)?;
         for Stretch { slots, times_ms } in &self.stretches {
@@ -144,6 +153,10 @@ impl fmt::Display for Report {
         }
         for finding in &self.of_last_states {
             writeln!(f, "{}", harmless(finding))?;
+        }
+        self.migrations.write_summary(f)?;
+        if let Some(plan) = self.plan.as_ref().filter(|plan| plan.changes_types) {
+            writeln!(f, "{plan}")?;
         }
         let not_tried = self.sum(Finding::NotTried);
         let tried = self.events() - not_tried;

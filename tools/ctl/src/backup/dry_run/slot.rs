@@ -15,8 +15,9 @@ use assize_wire::source::carried;
 use assize_wire::stripe::Stripe;
 use assize_wire::submitters::{self, Submitter};
 use assize_wire::transaction::Summary;
-use assize_wire::{EventKey, Position, ShardId, StreamTime};
+use assize_wire::{EventKey, LogicVersion, Position, ShardId, StreamTime};
 
+use super::migrations::Migrations;
 use super::new_rules::{NewRules, Scratch, Sent, Tried};
 use super::past::Past;
 use super::report::{Finding, Report};
@@ -28,6 +29,8 @@ pub(super) struct DryRun<'m> {
     module: &'m Candidate,
     /// For the version that has evaluated the last slot.
     rules: Option<NewRules>,
+    /// A version that the module cannot follow, and why. Later ones may have changed its types.
+    refused: Option<(LogicVersion, String)>,
     recorder: Arc<Recorder>,
     scratch: Scratch,
     pub(super) report: Report,
@@ -56,12 +59,26 @@ pub(super) struct Head {
 impl<'m> DryRun<'m> {
     pub(super) fn new(module: &'m Candidate) -> DryRun<'m> {
         let report = Report { domain: module.name().to_owned(), fuel: module.fuel(), ..Report::default() };
-        DryRun { module, rules: None, recorder: Arc::default(), scratch: Scratch::default(), report }
+        DryRun {
+            module,
+            rules: None,
+            refused: None,
+            recorder: Arc::default(),
+            scratch: Scratch::default(),
+            report,
+        }
     }
 
     /// Whether slots were replayed, and none of them under a version of the module's domain.
     pub(super) fn lacks_domain(&self) -> bool {
         self.rules.is_none() && !self.report.stretches.is_empty()
+    }
+
+    /// Fails if the cluster would refuse the module after its last slot.
+    pub(super) fn check_last_version(&self) -> Result<(), Ended> {
+        let refusal =
+            |(_, why): &(_, String)| format!("the cluster would refuse {}: {why}", self.module.name());
+        self.refused.as_ref().map(refusal).map_or(Ok(()), |why| Err(Ended::No(why)))
     }
 
     pub(super) fn watch(&self, states: &mut Retrace) {
@@ -75,7 +92,7 @@ impl<'m> DryRun<'m> {
         agreed: &Agreed,
     ) -> Result<(), Ended> {
         self.report.cover(&slot.ordered.manifest);
-        self.follow_version(states)?;
+        self.follow_version(states);
         self.recorder.lock().domain = self.rules.as_ref().map(|rules| rules.old.domain);
         let stripes = slot.stripes.clone();
         let published = states.evaluate(slot)?;
@@ -121,24 +138,34 @@ impl<'m> DryRun<'m> {
 
     /// These states replace those that were the last ones so far.
     pub(super) fn try_last_states(&mut self, states: &mut Retrace, agreed: &Agreed) -> Result<(), Ended> {
-        self.follow_version(states)?;
+        self.follow_version(states);
         if let Some(rules) = &self.rules {
+            self.report.plan =
+                rules.old_domain().description().and_then(|it| self.module.plan(it.as_bytes()).ok());
+            self.report.migrations = Migrations::try_on(states, agreed, rules)?;
             self.report.of_last_states = last_states::try_on(states, agreed, rules)?;
         }
         Ok(())
     }
 
     /// Fits the new rules to the version that evaluates the next slot.
-    fn follow_version(&mut self, states: &Retrace) -> Result<(), Ended> {
+    fn follow_version(&mut self, states: &Retrace) {
         let name = self.module.name();
         let in_force = states.logic();
         let logic = in_force.iter().find(|logic| Some(logic.domain) == states.domains().named(name));
-        if logic != self.rules.as_ref().map(|rules| rules.old) {
-            let rules =
-                logic.map(|old| NewRules::of(self.module, old, states.domains(), &in_force)).transpose();
-            self.rules = rules.map_err(|why| Ended::No(format!("the cluster would refuse {name}: {why}")))?;
+        if logic == self.rules.as_ref().map(|rules| rules.old).or(self.refused.as_ref().map(|(old, _)| *old))
+        {
+            return;
         }
-        Ok(())
+        if let Some((old, _)) = self.refused.take() {
+            self.report
+                .lacks
+                .push(format!("the new rules cannot follow the types of version {}", old.version));
+        }
+        self.rules = logic.and_then(|old| {
+            let rules = NewRules::of(self.module, old, states.domains(), &in_force);
+            rules.map_err(|why| self.refused = Some((old, why))).ok()
+        });
     }
 }
 
@@ -187,11 +214,9 @@ fn compare(old: Run<'_>, new: &Tried<'_>, rules: &NewRules) -> Finding {
         Finding::NotTried
     } else if old.ended != new.run.ended {
         Finding::OtherEnd
-    } else if old.response != new.run.response {
+    } else if !rules.is_same_response(old, new.run) {
         Finding::OtherResponse
-    } else if old.other_states(new.run).any(|state| !rules.is_page(state.entity))
-        || rules.other_timer(old).is_some()
-    {
+    } else if rules.other_states(old, new.run).next().is_some() || rules.other_timer(old).is_some() {
         Finding::OtherStates
     } else {
         Finding::Same

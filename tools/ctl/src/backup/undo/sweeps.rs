@@ -196,13 +196,7 @@ impl Running {
             }),
             (Job::Fill, Some(next)) => {
                 let own = offline.states.domains().get(self.logic).and_then(description_of);
-                own.iter().flat_map(|own| &own.kinds).any(|kind| {
-                    let mut later = next.kind(kind.number).into_iter().flat_map(|later| &later.indexes);
-                    later.any(|later| {
-                        !later.filling
-                            && kind.indexes.iter().any(|index| index.filling && index.name == later.name)
-                    })
-                })
+                own.is_some_and(|own| next.relies_on_walk_of(&own))
             }
         }
     }
