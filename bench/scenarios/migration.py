@@ -34,7 +34,7 @@ def of_assize(run: Round, folder: Path, entities: int, terminals: int) -> Figure
         cluster.spawn("drive", cluster.programs / "examples/applications", *options.split())
         cluster.wait_until("the load runs", lambda: events(cluster, leader) > 2 * entities + 200_000)
         before = calm_rate(cluster, leader)
-        probe = cluster.start_load(f"--domain bank --events transfer --domains-from {cluster.addresses('http')} --rate 200 --seconds 3600")
+        probe = cluster.start_load(f"--domain bank --events transfer --domains-from {cluster.addresses('http', [0])} --rate 200 --seconds 3600")
         began = time.monotonic()
         earlier = events(cluster, leader)
         switch = publish(cluster, (folder / "wider-typescript.wasm").resolve())

@@ -182,9 +182,10 @@ fn without_lock(text: &str) -> String {
 
 /// Renames the domain, its crate and the enum of its events. The same word in a comment stays.
 fn renamed(text: &str, old: &str, name: &str) -> String {
-    text.replace(&type_name(old), &type_name(name))
-        .replace(&format!("{old}::"), &format!("{}::", name.replace('-', "_")))
+    text.replace(&format!("{old}::"), &format!("{}::", name.replace('-', "_")))
         .replace(&format!("\"{old}\""), &format!("\"{name}\""))
+        // Last, since `Rbank::` holds `bank::`.
+        .replace(&type_name(old), &type_name(name))
 }
 
 /// `my-books` becomes `MyBooks`.

@@ -31,6 +31,7 @@ fn z15_real_modules_do_what_their_pages_show() {
     assert!(!desk.path("bank/bank.lock").exists());
     books.carry_out(&desk, || {});
     develop(&desk, bank.port);
+    migrate(&desk, bank.port);
 }
 
 /// The loop of `assize dev` in Rust: a save, a printed line, and a dry run.
@@ -38,7 +39,7 @@ fn develop(desk: &Desk, port: u16) {
     edit(desk, "bank", "this is no Rust", "use assize_typed::*;");
     let script = format!(
         r#"assize dev --http {port} > ../dev.log 2>&1 &
-        trap "kill $!; cat ../dev.log >&2" EXIT
+        trap "kill $!; wait; cat ../dev.log >&2" EXIT
         says() {{ naps=-1500; until grep -q "$1" ../dev.log; do kill -0 $!; sleep; done; }}
         open() {{ assizectl submit --http 127.0.0.1:{port} '{{"domain": "bank", "event": {{"open": {{"account": "'$1'"}}}}}}'; }}
         says Serving
@@ -51,6 +52,29 @@ fn develop(desk: &Desk, port: u16) {
     );
     desk.run("bank", &script);
     desk.expect("bank", "assize publish --try ../backups", 11, "1 of 2 events of bank would differ");
+}
+
+/// Z41, Z42: the functions of a module in Rust meet the states and the events of [`develop`].
+fn migrate(desk: &Desk, port: u16) {
+    let formers = "#[derive(Data)] struct First { balance: u64, #[added] limit: Option<u64> }
+        fn in_cents(old: First) -> Account { Account { balance: 100 * old.balance, limit: old.limit } }
+        #[derive(Data)] struct FirstLimit { account: Id<Account>, limit: u64 }
+        fn limit_in_cents(old: FirstLimit) -> Bank { Bank::Limit { account: old.account, cents: 100 * old.limit } }
+        impl Logic for Bank";
+    edit(desk, "bank", "impl Logic for Bank", formers);
+    edit(desk, "bank", "pub struct Account", "#[layout(2, from(1, in_cents))] pub struct Account");
+    edit(desk, "bank", "    #[since(2)]\n", "");
+    edit(desk, "bank", "Bank::Limit { account, limit }", "Bank::Limit { account, cents: limit }");
+    let limit = "#[layout(2, from(1, limit_in_cents))] Limit { account: Id<Account>, cents: u64 }";
+    edit(desk, "bank", "    Limit { account: Id<Account>, limit: u64 }", limit);
+    let script = format!(
+        r#"assize dev --http {port} > ../migrated.log 2>&1 &
+        trap "kill $!; cat ../migrated.log >&2" EXIT
+        naps=-1500; until grep -q Serving ../migrated.log; do kill -0 $!; sleep; done
+        assizectl submit --http 127.0.0.1:{port} '{{"domain": "bank", "event": {{"limit": {{"account": "bob", "limit": 3}}}}}}'"#
+    );
+    let printed = desk.run("bank", &script);
+    assert!(printed.contains(r#"{"balance":700,"limit":300}"#), "{printed}");
 }
 
 /// At the end of the guide, version 5 is in force.

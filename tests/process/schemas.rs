@@ -60,6 +60,8 @@ fn a_new_crate_has_its_name_everywhere_and_overwrites_nothing() {
         let output = assize().arg("new").args(arguments).current_dir(&folder).output().unwrap();
         (output.status.code().unwrap(), text(&output))
     };
+    assert_eq!(new(&["rbank"]).0, 0);
+    assert!(fs::read_to_string(folder.path().join("rbank/src/lib.rs")).unwrap().contains(" Rbank::Open {"));
     assert_eq!(new(&["box-office"]).0, 0);
     let read = |path: &str| fs::read_to_string(folder.path().join("box-office").join(path)).unwrap();
     assert!(

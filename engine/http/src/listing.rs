@@ -74,8 +74,11 @@ pub(crate) async fn list(
         Some(text) => first.continued_at(&text).map_err(|why| Problem::malformed(why.to_owned()))?,
         None => first,
     };
-    let renamed = cursor.kind.as_ref().and_then(|was| faces.domains().notation(domain)?.renamed_kind(was));
-    let cursor = Cursor { kind: renamed.map(str::to_owned).or(cursor.kind), ..cursor };
+    let renamed = |was: &str| faces.domains().notation(domain)?.renamed_kind(was);
+    let kind = cursor.kind.as_deref().and_then(renamed).map(str::to_owned).or(cursor.kind);
+    let named = cursor.prefix.as_ref().and_then(|prefix| prefix.split_once(':'));
+    let prefix = named.and_then(|(was, id)| Some(format!("{}:{id}", renamed(was)?))).or(cursor.prefix);
+    let cursor = Cursor { kind, prefix, ..cursor };
     cursor.kind.iter().try_for_each(|kind| check_kind(&faces.domains(), domain, kind))?;
     let within = faces.limits.request_timeout;
     timeout(within, page(&faces, cursor, limit.map_or(usize::MAX, |limit| limit.get() as usize)))

@@ -110,6 +110,14 @@ impl Current {
         let whole = at_rest(self.description.clone());
         new.check(&whole)?;
         let old = self.inherited();
+        let keeps_entries = changes::migrates_within_index(&old);
+        if let Some(index) = moved.and_then(BTreeSet::first).filter(|_| keeps_entries) {
+            return Err(Refusal::Impossible(format!(
+                "this function changes a field of the index `{}`, which the migration has kept so far: keep those \
+                 values, and change them with the next layout",
+                index.name
+            )));
+        }
         let moves = |kind: u8, name: &str| {
             let filling = old.kind(kind).and_then(|kind| kind.filling.as_ref()).filter(|it| it.migrates);
             moved.into_iter().flatten().any(|it| (it.kind, it.name) == (kind, name))
@@ -139,7 +147,9 @@ impl Current {
         if !self.may_be_replaced(&old, &description, filling.is_some())? {
             return Ok(Step::Stay(Stage::AwaitsSweep));
         }
-        if moved.is_none() && (filling.is_some() || changes::raises_layout(&old, &description)) {
+        if moved.is_none()
+            && (filling.is_some() || keeps_entries || changes::raises_layout(&old, &description))
+        {
             return Ok(Step::Search(changes::unfilled(&old, description).into()));
         }
         match (filling, self.record) {

@@ -104,8 +104,14 @@ impl EventLayouts {
         }
     }
 
-    /// Appends the event that `json` is, and returns its layout. That is the oldest one which takes the JSON, so a retry
-    /// from before a change has the same bytes.
+    pub(crate) fn is_retired(&self, version: u16, payload: &[u8]) -> bool {
+        self.of(payload).is_some_and(|event| {
+            event.is_retired || event.former(version).is_some_and(|former| former.way == Way::Retired)
+        })
+    }
+
+    /// Appends the event that `json` is, and returns its layout. That is the oldest one which takes the JSON, so a
+    /// retry from before a change has the same bytes.
     pub(crate) fn encode(
         &self,
         signature: &Signature,
@@ -121,13 +127,18 @@ impl EventLayouts {
         if !self.has_any() {
             return encode_as(signature.events, 1);
         }
-        let event = &self.0[variant_in(signature.variants(), json)?.0];
+        let (at, fields) = variant_in(signature.variants(), json)?;
+        let event = &self.0[at];
         let formers =
             |is_retired: bool| event.formers.iter().filter(move |it| (it.way == Way::Retired) == is_retired);
         if let Some(layout) = formers(false).find_map(|former| encode_as(former.events, former.layout).ok()) {
             return Ok(layout);
         }
-        encode_as(signature.events, event.layout).or_else(|error| {
+        // A mistake is one in the newest layout that knows the names.
+        let meant = formers(false).rfind(|former| knows_names(former.events, at, fields));
+        let meant = meant.filter(|_| !knows_names(signature.events, at, fields));
+        let (events, layout) = meant.map_or((signature.events, event.layout), |it| (it.events, it.layout));
+        encode_as(events, layout).or_else(|error| {
             formers(true).find_map(|former| encode_as(former.events, former.layout).ok()).ok_or(error)
         })
     }
@@ -167,6 +178,13 @@ impl EventLayouts {
             }
         }
     }
+}
+
+/// Whether the event at this place has a field for each member.
+fn knows_names(events: &Shape, at: usize, json: &Value) -> bool {
+    let Shape::Enum(variants) = events else { return false };
+    let (Shape::Struct(fields), Value::Object(members)) = (variants[at].shape, json) else { return false };
+    members.keys().all(|name| fields.iter().any(|field| field.is_named(name)))
 }
 
 impl OfEvent {

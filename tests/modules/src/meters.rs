@@ -26,6 +26,8 @@ pub struct Meters {
     pub event: Name,
     /// Its layouts, the oldest first. Each has one number.
     pub amounts: Vec<Amount>,
+    /// Without them, the earlier layouts that need one are retired.
+    pub has_event_functions: bool,
     /// The width of its own response, if it has one.
     pub response_bytes: Option<usize>,
     /// Whether the second event is retired.
@@ -144,6 +146,7 @@ impl Meters {
             indexes: Vec::new(),
             event: Name::of("add"),
             amounts: vec![Amount { name: "amount".into(), bytes: 4, factor: 1 }],
+            has_event_functions: true,
             response_bytes: None,
             is_drop_retired: false,
         }
@@ -183,7 +186,11 @@ impl Meters {
                     "layout": self.amounts.len(), "formers": Value::from_iter(functions),
                     "response": self.response_bytes.map(unsigned),
                 },
-                {"name": "drop", "holds": if self.is_drop_retired { json!("unit") } else { json!({"struct": [id]}) }, "retired": self.is_drop_retired},
+                {
+                    "name": "drop",
+                    "holds": if self.is_drop_retired { json!("unit") } else { json!({"struct": [id]}) },
+                    "retired": self.is_drop_retired,
+                },
             ],
         })
     }
@@ -198,7 +205,7 @@ impl Meters {
     fn functions(&self) -> impl Iterator<Item = (usize, &Amount)> {
         (1..)
             .zip(self.amounts.windows(2))
-            .filter(|(_, pair)| pair[0].name != pair[1].name)
+            .filter(|(_, pair)| self.has_event_functions && pair[0].name != pair[1].name)
             .map(|(number, pair)| (number, &pair[0]))
     }
 
@@ -256,7 +263,8 @@ impl Meters {
         let [from, to] = [old, &self.state].map(|layout| layout.offset(layout.fields.len()));
         let note = format!("(i32.sub (local.get $bytes) (i32.const {}))", 1 + from);
         format!(
-            "{code} (memory.copy (i32.const {}) (i32.const {}) {note}) (return (call $output {STATE_AT} (i32.add {note} (i32.const {to}))))",
+            "{code} (memory.copy (i32.const {}) (i32.const {}) {note}) \
+             (return (call $output {STATE_AT} (i32.add {note} (i32.const {to}))))",
             STATE + to,
             INPUT + 1 + from,
         )

@@ -111,7 +111,11 @@ fn z39_old_clients_go_on_after_renames_and_retries_keep_their_answers() {
     assert_eq!(send(&engine, &new_key(), json!({"raise": {"meter": 1, "tenths": 1}}))["response"], 46);
     let expected = json!({"id": 1, "sum": 46, "total": 46, "note": ""});
     assert_eq!([state(&engine, "meter:1"), state(&engine, "gauge:1")], [expected.clone(), expected.clone()]);
-    assert_eq!(listed(&engine, &["--kind", "meter"]), [expected]);
+    for options in [["--kind", "meter"], ["--prefix", "meter:1"]] {
+        assert_eq!(listed(&engine, &options), std::slice::from_ref(&expected));
+    }
+    let mistake = send(&engine, &new_key(), json!({"add": {"meter": 1, "amount": "x"}}));
+    assert!(mistake["detail"].as_str().unwrap().contains(".amount: "), "{mistake}");
 
     let domain = ask(&engine, "GET", "/v1/domains/meters").json();
     assert_eq!(domain["schema"]["event"]["anyOf"].as_array().unwrap().len(), 2, "`raise` and `inspect`");
@@ -133,6 +137,22 @@ fn z39_old_clients_go_on_after_renames_and_retries_keep_their_answers() {
         engine.client().submit(&[NewEvent::new(DomainId(702), layout, bytes.clone())]).unwrap()[0].status
     });
     assert_eq!(statuses, [Status::Invalid, Status::Applied, Status::Invalid]);
+}
+
+#[test]
+fn z41_a_failed_event_stays_kept_while_its_layout_is_retired() {
+    let first = Meters { indexes: vec![("by_amount".into(), 0)], ..Meters::first() };
+    let (_site, engine) = started(&first, 1);
+    assert_eq!(put(&engine, "meters", &in_cents(first.clone(), 1000).file()).status, 202);
+    assert_eq!(add(&engine, 1, 999)["status"], 500);
+    let mut meters = first;
+    meters.amounts.push(Amount { name: "cents".into(), bytes: 8, factor: 1 });
+    publish(&engine, &meters);
+    publish(&engine, &Meters { has_event_functions: false, ..meters.clone() });
+    let rerun = |code| ctl_json(&["failed", "rerun", "--all", "--confirm", "--http", &engine.http()], code);
+    assert_eq!(rerun(11)[0]["status"], "kept");
+    publish(&engine, &meters);
+    assert_eq!(rerun(0)[0]["status"], "applied");
 }
 
 #[test]
@@ -201,6 +221,26 @@ fn z42_a_migration_that_fails_behind_the_switch_loses_nothing_and_a_mended_one_i
 }
 
 #[test]
+fn z44_a_function_that_takes_over_keeps_the_indexed_values() {
+    let mut meters = Meters { indexes: vec![("by_total".into(), 0)], ..Meters::first() };
+    let (_site, engine) = started(&meters, 300);
+    // The walk may end first, and then no entity is left for that function.
+    let refused = loop {
+        meters = meters.clone().migrated(meters.state.fields.clone(), 0, 1);
+        publish(&engine, &meters);
+        let mut other = meters.clone();
+        other.former.as_mut().unwrap().factor = 2;
+        let answer = try_publish(&engine, &other);
+        if answer.status != 200 {
+            break answer.body;
+        }
+        finish(&engine, &other);
+        assert_eq!(listed(&engine, &["--index", "by_total"])[299]["total"], 300);
+    };
+    assert!(refused.contains("changes a field of the index `by_total`"), "{refused}");
+}
+
+#[test]
 fn z44_an_index_that_a_migration_changes_is_whole_at_the_switch_or_emptied_again() {
     let first = Meters { indexes: vec![("by_amount".into(), 0)], ..Meters::first() };
     let (site, engine) = started(&first, 200);
@@ -259,7 +299,7 @@ fn z43_an_index_is_dropped_and_a_project_checks_its_types_without_a_cluster() {
     new.response_bytes = Some(2);
     let source = run(&new, &["generate", "typescript"], 0);
     assert!(
-        source.contains("readonly cents: bigint") && source.contains("TypedEvent<number | null>"),
+        source.contains("readonly cents: bigint") && source.contains("TypedEvent<number | null, number>"),
         "{source}"
     );
     new.former = None;

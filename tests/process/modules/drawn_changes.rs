@@ -166,55 +166,106 @@ fn draw(old: &Meters, rng: &mut Rng, step: usize) -> Meters {
     new
 }
 
-/// Kills the replica, and perhaps goes on from its backup.
-fn disturb(engine: Engine, sites: &mut [Site; 1], rng: &mut Rng) -> Engine {
-    match rng.below(4) {
-        0 => engine.kill(),
-        1 => {
-            engine.kill();
-            reshard(sites, 1 + rng.below(4) as u16);
-        }
-        _ => return engine,
-    }
-    sites[0].start()
+/// What a chain runs on.
+trait Replicas {
+    fn leader(&mut self) -> &Engine;
+    fn disturb(&mut self, rng: &mut Rng);
 }
 
-fn run_chain(rng: &mut Rng) {
-    let mut sites = [Site::formatted(Settings { cores: vec![vec![0, 1]], ..Settings::small() })];
-    let mut engine = sites[0].start();
+struct Single {
+    sites: [Site; 1],
+    engine: Option<Engine>,
+}
+
+impl Replicas for Single {
+    fn leader(&mut self) -> &Engine {
+        self.engine.get_or_insert_with(|| self.sites[0].start())
+    }
+
+    /// Kills the replica, and perhaps goes on from its backup.
+    fn disturb(&mut self, rng: &mut Rng) {
+        if let Some(engine) = self.engine.take_if(|_| rng.below(2) == 0) {
+            engine.kill();
+            if rng.below(2) == 0 {
+                reshard(&mut self.sites, 1 + rng.below(4) as u16);
+            }
+        }
+    }
+}
+
+fn run_chain(replicas: &mut impl Replicas, rng: &mut Rng) {
     let mut model = Model { meters: Meters::first(), states: BTreeMap::new(), answered: Vec::new() };
-    publish(&engine, &model.meters);
-    model.send(&engine, rng, METERS as usize);
+    publish(replicas.leader(), &model.meters);
+    model.send(replicas.leader(), rng, METERS as usize);
     for step in 1..=STEPS {
         let new = draw(&model.meters, rng, step);
         println!("{}", new.description());
         loop {
-            let answer = put(&engine, "meters", &new.file());
+            let answer = put(replicas.leader(), "meters", &new.file());
             assert!([200, 202].contains(&answer.status), "{}", answer.body);
             if answer.status == 200 {
                 model.switch_to(new.clone());
             }
-            model.send(&engine, rng, 60);
-            engine = disturb(engine, &mut sites, rng);
-            model.compare(&engine);
+            model.send(replicas.leader(), rng, 60);
+            replicas.disturb(rng);
+            model.compare(replicas.leader());
             if answer.status == 200 {
                 break;
             }
-            await_walk(&engine);
+            await_walk(replicas.leader());
         }
     }
-    finish(&engine, &model.meters);
-    model.compare(&engine);
-    engine.stop();
-    // It checks the indexes.
-    reshard(&mut sites, 3);
+    finish(replicas.leader(), &model.meters);
+    model.compare(replicas.leader());
+}
+
+fn chains() -> usize {
+    std::env::var("ASSIZE_PROCESS_CHAINS").map_or(1, |chains| chains.parse().unwrap())
 }
 
 #[test]
 fn z42_drawn_chains_of_changes_agree_with_a_plain_model() {
     let mut rng = Rng::announced("changes");
-    for _ in 0..std::env::var("ASSIZE_PROCESS_CHAINS").map_or(1, |chains| chains.parse().unwrap()) {
-        run_chain(&mut rng);
+    for _ in 0..chains() {
+        let site = Site::formatted(Settings { cores: vec![vec![0, 1]], ..Settings::small() });
+        let mut single = Single { sites: [site], engine: None };
+        run_chain(&mut single, &mut rng);
+        single.engine.unwrap().stop();
+        // It checks the indexes.
+        reshard(&mut single.sites, 3);
+    }
+}
+
+#[cfg(feature = "long")]
+#[test]
+fn z42_three_replicas_agree_on_drawn_chains_while_leaders_die() {
+    use crate::cluster::{Cluster, Running};
+
+    struct Three<'a> {
+        cluster: &'a Cluster,
+        running: Running<'a>,
+    }
+
+    impl Replicas for Three<'_> {
+        fn leader(&mut self) -> &Engine {
+            self.running.engine(self.cluster.leader())
+        }
+
+        fn disturb(&mut self, rng: &mut Rng) {
+            let Three { cluster, running } = self;
+            let victim = if rng.below(2) == 0 { cluster.leader() } else { rng.below(3) as usize };
+            running.kill(victim);
+            running.spawn(victim);
+            running.engine(victim).wait_until_serving();
+        }
+    }
+
+    let mut rng = Rng::announced("changes");
+    for _ in 0..chains() {
+        let cluster = Cluster::formatted();
+        let mut replicas = Three { cluster: &cluster, running: Running::start(&cluster) };
+        run_chain(&mut replicas, &mut rng);
+        replicas.running.settle();
     }
 }
 

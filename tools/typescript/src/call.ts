@@ -17,12 +17,14 @@ export interface Call extends Pick<Entity, "kind" | "id" | "partition" | "partit
     readonly reply?: Declared;
     /** The hook may use any entity in the partitions of the call and of the ids in `keep`. */
     readonly reach?: boolean;
-    /** From 2 on, once `body` or `keep` has changed its bytes. `from` then adds the function for the open calls. */
+    /** From 2 on, once `body`, `keep` or `reply` has changed its bytes. `from` then adds the function for the open calls. */
     readonly layout?: number;
 }
 
 /** The parts of a call that its author gives. */
 type Given = Pick<Call, "body" | "keep">;
+
+type Former = Pick<Call, keyof Given | "reply">;
 
 /** How a call has ended. It is `refused` only if no attempt can have taken effect. */
 export type Answer<Reply> = { ok: Reply } | { refused: { status: number; text: string } };
@@ -49,11 +51,11 @@ type Called<C extends Call> = Pick<C, Extract<keyof C, keyof Entity>> & {
         keep: C extends { keep: infer Keep extends Fields } ? Keep : Type<null, null>;
         progress: Type<Progress<Reply<C>> | null>;
     };
-    /** Adds a function that makes the call of an earlier layout. Its progress stays. */
-    from<const Old extends Given>(
+    /** Adds a function that makes the call of an earlier layout. Its progress stays. Give `reply` if that has changed. */
+    from<const Old extends Former>(
         number: number,
         former: Old,
-        migrate: (old: Value<Old>) => Frozen<Value<Pick<C, Extract<keyof C, keyof Given>>>>,
+        migrate: (old: Value<Omit<Old, "reply">>) => Frozen<Value<Pick<C, Extract<keyof C, keyof Given>>>>,
     ): Called<C>;
 };
 
@@ -62,7 +64,23 @@ export function call<const C extends Call>(declared: C): Called<C> {
     const ofEntity = ["kind", "id", "partition", "partitioned", "firstIsOptional", "was"];
     checkMembers("a call", declared, [...ofEntity, "to", "path", "body", "keep", "reply", "reach", "layout"]);
     const { to, path = "", body, keep = t.unit, reply = t.unit, reach = false, layout: number, ...entity } = declared;
-    const progress = t.option({
+    const progress = progressWith(reply);
+    const withState = (state: Declared): Called<C> => {
+        const from = (earlier: number, former: Former, migrate: (old: object) => object): Called<C> => {
+            if (number === undefined) {
+                throw new TypeError("a call that has `from` needs `layout: 2`");
+            }
+            const fields = { body: former.body, keep: former.keep ?? t.unit, progress: progressWith(former.reply ?? reply) };
+            return withState((state as Layout<Fields>).from(earlier, fields, (old) => ({ ...migrate(old), progress: old.progress }) as never));
+        };
+        // As a prototype, `from` is no member of the entity.
+        return Object.assign(Object.create({ from }) as Called<C>, entity, { call: { to, path, reaches: reach }, state });
+    };
+    return withState(number === undefined ? { body, keep, progress } : layout(number, { body, keep, progress }));
+}
+
+function progressWith(reply: Declared): Type {
+    return t.option({
         key: t.uuid,
         phase: t.enum("waiting", "sending", "parked", "answered"),
         attempts: t.u16,
@@ -72,16 +90,4 @@ export function call<const C extends Call>(declared: C): Called<C> {
         in_doubt: t.bool,
         answer: t.option(t.enum({ ok: reply, refused: { status: t.u16, text: t.text(100) } })),
     });
-    const withState = (state: Declared): Called<C> => {
-        const from = (earlier: number, former: Given, migrate: (old: object) => object): Called<C> => {
-            if (number === undefined) {
-                throw new TypeError("a call that has `from` needs `layout: 2`");
-            }
-            const fields = { body: former.body, keep: former.keep ?? t.unit, progress };
-            return withState((state as Layout<Fields>).from(earlier, fields, (old) => ({ ...migrate(old), progress: old.progress }) as never));
-        };
-        // As a prototype, `from` is no member of the entity.
-        return Object.assign(Object.create({ from }) as Called<C>, entity, { call: { to, path, reaches: reach }, state });
-    };
-    return withState(number === undefined ? { body, keep, progress } : layout(number, { body, keep, progress }));
 }

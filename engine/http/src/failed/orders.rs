@@ -103,6 +103,9 @@ async fn settle(faces: &Faces, id: u64, decision: Decision, mut slot: Slot) -> R
     loop {
         let work = work_of(faces, faces.about.routing.shard_of_key(key), Some(id), slot).await?;
         let Some(kept) = work.events.first() else { return Ok(ended("gone", GONE)) };
+        if matches!(decision, Decision::Rerun) && is_retired(faces, kept) {
+            return Ok(ended("kept", RETIRED));
+        }
         let (event, by) = match decision {
             Decision::Rerun => (as_new(kept), kept.by),
             Decision::Drop(by) => (NewEvent::new(ENGINE, ORDER_VERSION, failed::Order::Drop.encode()), by),
@@ -122,6 +125,14 @@ async fn settle(faces: &Faces, id: u64, decision: Decision, mut slot: Slot) -> R
         }
         slot = leaders_slot(faces).await?;
     }
+}
+
+/// A rerun would be rejected, and the event would leave the list although no rule has seen it.
+fn is_retired(faces: &Faces, kept: &FailedEvent) -> bool {
+    let domains = faces.domains();
+    kept.members().any(|event| {
+        domains.notation(event.domain()).is_some_and(|it| it.is_retired(event.version(), event.payload()))
+    })
 }
 
 fn as_new(kept: &FailedEvent) -> NewEvent {
@@ -165,5 +176,7 @@ fn ended(status: &str, detail: &str) -> Settled {
     Settled { status: status.into(), detail: Some(detail.into()), ..Settled::default() }
 }
 
+const RETIRED: &str =
+    "the event or its layout is retired: publish its rule or its function again, or drop it";
 const UNANSWERED: &str = "no leader has answered in time";
 const GONE: &str = "no such event is kept: it was rerun or dropped, or the id is wrong";

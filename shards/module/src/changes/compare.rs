@@ -129,10 +129,10 @@ impl Breaches<'_> {
             holds: Type::Struct(kind.fields.clone()),
             ..LayoutType::default()
         });
-        self.remedy = format!("give `{name}` {}", language.migration(old.layout, next(old.layout)));
+        self.remedy = format!("give `{name}` {}", language.migration_of(new, old.layout, next(old.layout)));
         self.compare_layouts(name, [&before, &now], [&old.formers, &new.formers]);
         if new.layout > old.layout && new.former(old.layout).is_none() {
-            let migration = language.migration(old.layout, new.layout);
+            let migration = language.migration_of(new, old.layout, new.layout);
             self.add(format!(
                 "`{name}` is stored in layout {}, and has no function from that: write {migration}",
                 old.layout
@@ -205,7 +205,10 @@ impl Breaches<'_> {
         self.compare_layouts(name, [&before, &now], [&old.formers, &new.formers]);
         if !old.retired && formers.iter().any(|former| former.number == old.layout && !is_taken(former)) {
             let migration = language.migration(old.layout, new.layout);
-            self.add(format!("clients send layout {} of the event `{name}`, which the new one does not take: write {migration}", old.layout));
+            self.add(format!(
+                "clients send layout {} of the event `{name}`, which the new one does not take: write {migration}",
+                old.layout
+            ));
         }
         if (old.reach == Some(0)) != (new.reach == Some(0)) {
             let query = language.either("`#[query]`", "`query`");

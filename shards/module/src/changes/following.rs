@@ -141,6 +141,13 @@ pub(crate) fn migrates(description: &Description) -> bool {
     description.kinds.iter().flat_map(|kind| &kind.formers).any(|former| former.stored)
 }
 
+/// Whether an index relies on its migration to keep some fields. A function that takes over must keep them, too.
+pub(crate) fn migrates_within_index(description: &Description) -> bool {
+    let formers = description.kinds.iter().flat_map(|kind| &kind.formers);
+    let indexes = formers.flat_map(|former| &former.indexes);
+    indexes.flat_map(|index| index.equal.iter().chain(&index.order)).any(|field| !field.of_key)
+}
+
 pub(crate) fn empties(description: &Description) -> bool {
     description.kinds.iter().any(|kind| kind.emptying.is_some())
 }

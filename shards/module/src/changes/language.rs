@@ -50,6 +50,16 @@ impl Language {
         )
     }
 
+    /// The same for a kind, which may be a call.
+    pub(super) fn migration_of(self, kind: &KindType, from: LayoutNumber, to: LayoutNumber) -> String {
+        match (self, &kind.call) {
+            (Language::TypeScript, Some(_)) => {
+                format!("`call({{ …, layout: {to} }}).from({from}, {{ body, keep, reply }}, (old) => …)`")
+            }
+            _ => self.migration(from, to),
+        }
+    }
+
     pub(super) fn id(self, id: &IdType, kinds: &[KindType]) -> String {
         match id {
             IdType::Number => self.holds(&Type::Unsigned(64), kinds),

@@ -27,7 +27,7 @@ pub(crate) use filling::{
 };
 pub(crate) use following::{
     abandons_sweep, at_rest, awaits_walk, blank, empties, following, following_types, forget_sweeps,
-    migrates, needs_changes_of_types, obstacle, raises_layout,
+    migrates, migrates_within_index, needs_changes_of_types, obstacle, raises_layout,
 };
 pub(crate) use language::Language;
 pub use plan::Plan;

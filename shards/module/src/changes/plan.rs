@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use assize_typed::modules::{Description, EventType, KindType};
+use assize_typed::modules::{Description, EventType, KindType, Type};
 
 use super::back::going_back;
-use super::compare::is_same_event;
+use super::compare::{is_same_event, keeps_bytes};
 use super::events::is_taken;
 use super::following::{at_rest, empties};
 
-/// What a publish does to the types in force. Its text has a line for each change that takes time or that clients notice.
+/// What a publish does to the types in force. Its text has each change that takes time or that clients notice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// Whether any type changes.
@@ -30,14 +30,26 @@ impl Plan {
         }
         for event in &new.events {
             let before = old.events.iter().find(|old| is_same_event(old, event));
-            changes.extend(before.into_iter().flat_map(|before| of_event(before, event)));
+            let Some(before) = before else { continue };
+            changes.extend(of_event(before, event));
+            let was = before.response.as_ref().unwrap_or(&old.response);
+            let is = event.response.as_ref().unwrap_or(&new.response);
+            if before.response.as_ref().or(event.response.as_ref()).is_some() && !keeps_bytes(was, is) {
+                changes.push(format!("The response of `{}` {OTHER_TYPE}", event.name));
+            }
+        }
+        for (was, is) in old.reasons.iter().zip(&new.reasons).filter(|(was, is)| was != is) {
+            changes.push(format!("The reason `{was}` is called `{is}` from now on."));
         }
         let is_common = |event: &EventType| event.response.is_none() && !event.retired;
         if new.former_responses != old.former_responses && new.events.iter().any(is_common) {
             changes.push(format!("The domain's response {OTHER_TYPE}"));
         }
+        // An interrupted publish may have left indexes for other types.
+        let mut in_force = old.clone();
+        in_force.kinds.iter_mut().for_each(|kind| kind.filling = None);
         Plan {
-            changes_types: Description { fuel: old.fuel, ..at_rest(new.clone()) } != *old,
+            changes_types: Description { fuel: old.fuel, ..at_rest(new.clone()) } != in_force,
             empties_index: empties(new),
             changes,
             no_way_back: going_back(new.clone(), old).err(),
@@ -54,8 +66,17 @@ impl Plan {
 fn of_kind(before: &KindType, kind: &KindType) -> Vec<String> {
     let name = &kind.name;
     let mut changes = Vec::new();
+    if before.name != *name {
+        changes.push(format!("The kind `{}` is called `{name}` from now on.", before.name));
+    }
     if kind.layout > before.layout {
         changes.push(format!("Each `{name}` migrates from layout {} to {}.", before.layout, kind.layout));
+    }
+    let [known, marked] = [before, kind].map(|kind| marks_in(&Type::Struct(kind.fields.clone())));
+    changes.extend(marked.iter().filter(|it| !known.contains(it)).map(|it| format!("In `{name}`, {it}.")));
+    let [was, is] = [before, kind].map(|kind| kind.fields.first().map(|body| &body.holds));
+    if kind.call.is_some() && (was != is || kind.layout > before.layout) {
+        changes.push(format!("A `{name}` that is open keeps its key, and is sent with its new body."));
     }
     for index in kind.emptying.iter().flat_map(|emptying| &emptying.indexes) {
         let fate = if kind.indexes.iter().any(|it| it.name == index.name) { "built anew" } else { "dropped" };
@@ -63,6 +84,27 @@ fn of_kind(before: &KindType, kind: &KindType) -> Vec<String> {
     }
     changes.dedup();
     changes
+}
+
+/// The marks that change what readers get, in words.
+fn marks_in(holds: &Type) -> Vec<String> {
+    match holds {
+        Type::Option(inner) | Type::List(inner, _) | Type::Array(inner, _) => marks_in(inner),
+        Type::Tuple(items) => items.iter().flat_map(marks_in).collect(),
+        Type::Struct(parts) | Type::Enum(parts) => {
+            let mut marks = Vec::new();
+            for part in parts {
+                if part.retired {
+                    marks.push(format!("the field `{}` is retired, so clients no longer get it", part.name));
+                } else if let (Some(was), Type::Enum(_)) = (&part.was, holds) {
+                    marks.push(format!("the variant `{was}` is called `{}` from now on", part.name));
+                }
+                marks.extend(marks_in(&part.holds));
+            }
+            marks
+        }
+        _ => Vec::new(),
+    }
 }
 
 fn of_event(before: &EventType, event: &EventType) -> Vec<String> {
@@ -84,9 +126,6 @@ fn of_event(before: &EventType, event: &EventType) -> Vec<String> {
                 former.number
             ));
         }
-    }
-    if event.former_responses != before.former_responses {
-        changes.push(format!("The response of `{name}` {OTHER_TYPE}"));
     }
     changes
 }

@@ -247,7 +247,8 @@ fn z41_json_has_one_meaning_in_all_layouts_of_an_event() {
 fn z44_an_index_is_built_anew_only_if_its_entries_change() {
     let indexed = changed(|it| it.indexes = vec![("by_total".into(), 0), ("by_tier".into(), 1)]);
     let old = published(&[&indexed]);
-    let mut wider = indexed.migrated(vec![Number::of("tier", 2, 7), Number::of("total", 16, 0)], 1, 1);
+    let mut wider =
+        indexed.clone().migrated(vec![Number::of("tier", 2, 7), Number::of("total", 16, 0)], 1, 1);
     wider.indexes = vec![("by_total".into(), 1), ("by_tier".into(), 0)];
     let names = |layout: &Option<LayoutType>| {
         Vec::from_iter(layout.iter().flat_map(|it| &it.indexes).map(|it| (it.name.clone(), it.alternate)))
@@ -257,6 +258,7 @@ fn z44_an_index_is_built_anew_only_if_its_entries_change() {
     let before = filling(&old, &new).unwrap();
     assert_eq!(names(&before.kinds[0].filling), [("by_total".into(), true)]);
     assert_eq!(before.kinds[0].fields, old.kinds[0].fields);
+    assert!(!Plan::of(&before, &following(&before, source(&indexed)).unwrap()).changes_types);
     let moved = super::following(&old, &source(&wider), &|_, name| name == "by_tier").unwrap();
     assert_eq!([&new, &moved].map(|it| is_filled_for(&before, it)), [true, false]);
 }
@@ -281,4 +283,22 @@ fn z47_the_plan_says_whether_going_back_stays_possible() {
     assert!(!with(|it| it.indexes.clear()));
     assert!(!with(|it| it.amounts.push(Amount { name: "amount".into(), bytes: 8, factor: 1 })));
     assert!(!with(|it| *it = it.clone().migrated(it.state.fields.clone(), 0, 100)));
+}
+
+#[test]
+fn z47_the_plan_names_what_readers_will_notice() {
+    let old = published(&[&Meters::first()]);
+    let new = changed(|it| {
+        it.kind.change("gauge");
+        it.state.fields[1].is_retired = true;
+        it.response_bytes = Some(16);
+    });
+    let new = following(&old, source(&new)).unwrap();
+    let plan = Plan::of(&old, &new).to_string();
+    for words in
+        ["`meter` is called `gauge`", "the field `tier` is retired", "response of `add` gets another type"]
+    {
+        assert!(plan.contains(words), "no {words} in {plan}");
+    }
+    assert_eq!(Plan::of(&new, &new).to_string(), "`--back` will be possible.");
 }

@@ -19,4 +19,5 @@ mod progress;
 pub(crate) mod step;
 mod stored;
 
+pub(crate) use progress::without_reply;
 pub use progress::{Answer, Progress};

@@ -37,6 +37,16 @@ impl<R> Progress<R> {
         self.0.as_ref().is_some_and(|(record, _)| record.is_sent())
     }
 
+    /// The same with another type of reply, for a migration. `convert` only runs if an answer waits for its hook.
+    #[must_use]
+    pub fn map<New>(self, convert: impl FnOnce(R) -> New) -> Progress<New> {
+        let converted = |answer| match answer {
+            Answer::Ok(reply) => Answer::Ok(convert(reply)),
+            Answer::Refused { status, text } => Answer::Refused { status, text },
+        };
+        Progress(self.0.map(|(record, answer)| (record, answer.map(converted))))
+    }
+
     #[doc(hidden)]
     #[must_use]
     pub fn answer(&self) -> Option<Answer<R>>
@@ -120,6 +130,12 @@ impl<R: Data> Data for Progress<R> {
     fn write(&self, writer: &mut Writer<impl Sink>) {
         self.0.write(writer);
     }
+}
+
+/// The bytes of a [`Progress`] through the variant of its answer. A migration must keep those.
+pub(crate) fn without_reply(progress: &[u8]) -> &[u8] {
+    // A byte for each of the two options, and one for the variant.
+    &progress[..progress.len().min(Record::SHAPE.extent_in(1).bytes + 3)]
 }
 
 const REFUSED: &Shape =

@@ -13,6 +13,7 @@ use assize_domain::reach::View;
 
 use super::record::{self, Record, with_stored};
 use super::walk::{VERSION, is_whole};
+use crate::calls::without_reply;
 use crate::data::Reader;
 use crate::entity::{Kind, MISFIT, OtherLayout, split_state};
 use crate::index::{Declared, Entered};
@@ -116,7 +117,9 @@ impl<'a> StoredState<'a> {
         let checked = |new: Vec<u8>| {
             let before = Record::of(from, &[], old).ok_or(MISFIT)?;
             let after = Record::of(to, &[], &new).ok_or("its result does not fit the new layout")?;
-            if to.stored().call.is_some() && before.field(PROGRESS_AT) != after.field(PROGRESS_AT) {
+            if to.stored().call.is_some()
+                && without_reply(before.field(PROGRESS_AT)) != without_reply(after.field(PROGRESS_AT))
+            {
                 return Err("it must keep the call's `progress`".into());
             }
             Ok([head, &new].concat())

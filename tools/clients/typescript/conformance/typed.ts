@@ -1,7 +1,7 @@
 // Uses the generated types of five domains. The arguments are a URL, and a new number of 19 digits.
 
 import assert from "node:assert/strict";
-import { Client } from "@assize/client";
+import { Client, type TypedEvent } from "@assize/client";
 import * as bank from "./bank.js";
 import * as inventory from "./inventory.js";
 import * as odd from "./odd.js";
@@ -21,6 +21,8 @@ async function useBank(): Promise<void> {
     const [again] = await client.submitAll([deposit]);
     assert.equal(again instanceof Error || again?.response?.balance, balance);
     assert.equal(bank.readResponse((await client.submit(await client.prepare(deposit))).response)?.balance, balance);
+    const own = await client.submit(deposit as TypedEvent<bank.Response | null, bank.Response>);
+    assert.equal(own.applied && own.response.balance, balance);
     const refused = await client.submit(bank.transfer({ from: name, to: name, amount: 2n ** 64n - 1n }));
     assert.deepEqual([refused.reasonName, refused.response], ["insufficient_funds", null]);
     const account: bank.Account | undefined = await client.get(bank.account(name));

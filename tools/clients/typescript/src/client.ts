@@ -11,7 +11,7 @@ import { followOutcomes } from "./outcomes.js";
 import { type Draft, draft, Prepared, type PreparedJson } from "./prepared.js";
 import { runQuery, scanIndex } from "./queries.js";
 import { submitInOrder } from "./sequence.js";
-import type { Kind, Name, ResponseOf } from "./typed.js";
+import type { AnswerOf, Kind, Name, ResponseOf } from "./typed.js";
 import type {
     DomainEvent, ScanOptions,
     Answer, CallOptions, ClientOptions, Entity, GetOptions, ListOptions, Outcome, OutcomesOptions, Submission, SubmitOptions, Value,
@@ -41,7 +41,7 @@ export class Client implements Disposable {
      * @throws {NotApplied} The event did not take effect, and never will.
      * @throws {OutcomeUnknown} A copy may have left before a timeout, an abort, `close` or a refusal.
      */
-    submit<Event extends Submission | Prepared>(event: Event, options?: SubmitOptions): Promise<Answer<ResponseOf<Event>>>;
+    submit<Event extends Submission | Prepared>(event: Event, options?: SubmitOptions): Promise<AnswerOf<Event>>;
     submit(event: Submission | Prepared, options: SubmitOptions = {}): Promise<Answer> {
         // An `async` method would add a promise to each event.
         try {

@@ -1,16 +1,22 @@
 // What the files of `assizectl generate` build on.
 
-import type { DomainEvent, Value } from "./types.js";
+import type { Answer, DomainEvent, Value } from "./types.js";
 
-/** An event that knows the type of its response. */
-export interface TypedEvent<Response> extends DomainEvent {
+/** An event that knows the type of its response. If that is the event's own, it is `Applied` unless the event is rejected. */
+export interface TypedEvent<Response, Applied = Response> extends DomainEvent {
     readonly read: (json: Value) => Response;
+    /** It is never set, and only carries the type. */
+    readonly applied?: Applied;
 }
+
+/** After `if (answer.applied)`, the response has the event's own type. */
+export type AnswerOf<Event> = Answer<ResponseOf<Event>> &
+    (Event extends TypedEvent<unknown, infer Applied> ? { readonly applied: true; readonly response: Applied } | { readonly applied: false } : unknown);
 
 /** The type of the response to an event, or to any event of a transaction. */
 export type ResponseOf<Event> = Event extends { readonly all: readonly (infer Each)[] }
     ? ResponseOf<Each>
-    : Event extends TypedEvent<infer Response> ? Response : Value;
+    : Event extends TypedEvent<infer Response, unknown> ? Response : Value;
 
 /** An entity's name, for `get`. */
 export interface Name<State> {

@@ -98,6 +98,8 @@ pub(super) struct Response {
     pub(super) name: String,
     /// Nullable, because a rejected event may have no response.
     pub(super) of: Type,
+    /// What an applied event has, if this is its own type.
+    pub(super) applied: Option<Type>,
 }
 
 impl Record {

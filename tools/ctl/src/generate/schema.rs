@@ -36,7 +36,8 @@ pub(super) fn read(document: &Value, reserved: &str) -> Result<Domain, String> {
         if let Some(own) = body.get("x-response") {
             let name: String = reader.scope.claim(&format!("{name}Response"));
             (reader.is_read, response) = (true, responses.len());
-            responses.push(Response { of: reader.of(own, Name::Claimed(&name)).or_null(), name });
+            let applied: Type = reader.of(own, Name::Claimed(&name));
+            responses.push(Response { name, of: applied.clone().or_null(), applied: Some(applied) });
         }
         reader.is_read = false;
         reader.tagged(tag, body, name, Some(response));
@@ -96,11 +97,12 @@ impl Reader {
             alternatives(schema).into_iter().filter(|each| !has_type(each, "null")).collect();
         let of_inspect = all.pop_if(|last| only_member(last).is_some_and(|(name, _)| name == "state"));
         let of: Type = self.of(&json!({"anyOf": all}), Name::Claimed(&usual)).or_null();
-        let mut responses = vec![Response { name: "Response".to_owned(), of }];
+        let mut responses = vec![Response { name: "Response".to_owned(), of, applied: None }];
         if let Some(schema) = of_inspect {
             responses.push(Response {
                 name: "Inspected".to_owned(),
                 of: self.of(schema, Name::Claimed(&inspected)).or_null(),
+                applied: None,
             });
         }
         responses

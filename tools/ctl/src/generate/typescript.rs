@@ -55,7 +55,7 @@ pub(super) fn write(document: &Value) -> Result<Generated, String> {
             "{}export function {name}({parameter}): assize.TypedEvent<{}> {{\n    \
              return {{ domain: {own}, event: {{ {}: {body} }}, read: read{} }};\n}}\n",
             block_comment("", &definition.about),
-            file.name(&response.of),
+            joined(std::iter::once(&response.of).chain(&response.applied).map(|of| file.name(of)), ", "),
             key(tag),
             response.name
         ));

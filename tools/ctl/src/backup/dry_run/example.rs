@@ -36,7 +36,9 @@ pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> Strin
         |entity| rules.domains.notation(domain).and_then(|it| it.kind_of(entity)).unwrap_or_default();
     // Where the end differs, so do all states.
     if run.ended == new.run.ended {
-        let mut states = rules.other_states(*run, new.run);
+        let mut states = rules.other_states(*run, new.run).peekable();
+        // Both functions get the old run's states, so they say nothing of other ones.
+        let other_timer = rules.other_timer(*run).filter(|_| states.peek().is_none());
         for OtherState { entity, old, new } in states.by_ref().take(STATES_MAX) {
             let kind = kind_of(entity);
             for (side, state) in [("old", old), ("new", new)] {
@@ -51,7 +53,7 @@ pub(super) fn of(old: &Replayed<'_>, new: &Tried<'_>, rules: &NewRules) -> Strin
         if let more @ 1.. = states.count() {
             lines.push(format!("  and {more} more"));
         }
-        if let Some(OtherTimer { entity, old, new }) = rules.other_timer(*run) {
+        if let Some(OtherTimer { entity, old, new }) = other_timer {
             for (side, due) in [("old", old), ("new", new)] {
                 let when =
                     due.map_or("never due".to_owned(), |due| format!("due at {}", moment::to_text(due.0)));
