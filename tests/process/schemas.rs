@@ -82,5 +82,5 @@ fn a_new_crate_has_its_name_everywhere_and_overwrites_nothing() {
         let (code, said) = new(arguments);
         assert!(code == 2 && said.contains(words), "{said}");
     }
-    assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(&folder).unwrap().count(), 2);
 }

@@ -34,13 +34,13 @@ await test("z47_the_manual_takes_the_bank_through_each_kind_of_change", async ({
     const former = '{ body: { iban: t.text(64), amount: t.u64 }, keep: { account: t.id("account") }, reply: t.unit }';
     const migration = `from(1, ${former}, (old) => ({ ...old, body: { ...old.body, currency: "EUR" } }))`;
     save(PROJECT, [
-        ["body: { iban: t.text(64), amount: t.u64 },", "layout: 2, reply: { id: t.u32 }, body: { iban: t.text(64), amount: t.u64, currency: t.text(3) },"],
+        ["t.text(64), amount: t.u64 },", "t.text(64), amount: t.u64, currency: t.text(3) }, reply: { id: t.u32 }, layout: 2,"],
         ["        }),\n    },\n    events", `}).${migration} }, events`],
         ["body: { iban, amount }", 'body: { iban, amount, currency: "EUR" }'],
     ]);
     assert.match(shell("publish 2>&1"), /is open keeps its key/);
     const read = (name: string) => shell(`assizectl get bank ${name} --http 127.0.0.1:${port}`);
     assert.match(read("payout:out"), /"amount":4,"currency":"EUR".*"phase":/s);
-    assert.match(read("account:alice"), /"balance":40,.*"overdraft":11\b/s);
+    assert.match(read("account:alice"), /balance +40\n.*"overdraft":11\b/s);
     await dev.interrupt();
 });

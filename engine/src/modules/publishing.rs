@@ -44,7 +44,7 @@ impl Publishing {
         let began = Instant::now();
         let wish = match &order.wish {
             PublishWish::Module(file) => {
-                Wish::Module(self.check(&domain, file).map_err(NotPublished::BadModule)?)
+                Wish::Module(self.check(&domain, file).map_err(NotPublished::BadModule)?.into())
             }
             PublishWish::Back(from) => Wish::Back(*from),
             PublishWish::BackOnce(from) => Wish::BackOnce(*from),

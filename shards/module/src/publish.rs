@@ -97,7 +97,7 @@ pub enum Fit {
 /// What an author wants.
 pub enum Wish {
     /// This module.
-    Module(Candidate),
+    Module(Box<Candidate>),
     /// The code that came before this version, which must be in force. So a retry cannot go back twice.
     Back(u16),
     /// The same, unless that version has gone back itself. Its author may only have repeated a command (Z30).

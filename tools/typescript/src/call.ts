@@ -17,7 +17,7 @@ export interface Call extends Pick<Entity, "kind" | "id" | "partition" | "partit
     readonly reply?: Declared;
     /** The hook may use any entity in the partitions of the call and of the ids in `keep`. */
     readonly reach?: boolean;
-    /** From 2 on, once `body`, `keep` or `reply` has changed its bytes. `from` then adds the function for the open calls. */
+    /** From 2 on, once `body`, `keep` or `reply` has changed its bytes. `from` adds the function for open calls. */
     readonly layout?: number;
 }
 
@@ -51,7 +51,7 @@ type Called<C extends Call> = Pick<C, Extract<keyof C, keyof Entity>> & {
         keep: C extends { keep: infer Keep extends Fields } ? Keep : Type<null, null>;
         progress: Type<Progress<Reply<C>> | null>;
     };
-    /** Adds a function that makes the call of an earlier layout. Its progress stays. Give `reply` if that has changed. */
+    /** Adds a function that makes the call of an earlier layout. Its progress stays. `reply` may be left out. */
     from<const Old extends Former>(
         number: number,
         former: Old,
@@ -71,7 +71,8 @@ export function call<const C extends Call>(declared: C): Called<C> {
                 throw new TypeError("a call that has `from` needs `layout: 2`");
             }
             const fields = { body: former.body, keep: former.keep ?? t.unit, progress: progressWith(former.reply ?? reply) };
-            return withState((state as Layout<Fields>).from(earlier, fields, (old) => ({ ...migrate(old), progress: old.progress }) as never));
+            const withProgress = (old: { progress: unknown }): never => ({ ...migrate(old), progress: old.progress }) as never;
+            return withState((state as Layout<Fields>).from(earlier, fields, withProgress));
         };
         // As a prototype, `from` is no member of the entity.
         return Object.assign(Object.create({ from }) as Called<C>, entity, { call: { to, path, reaches: reach }, state });

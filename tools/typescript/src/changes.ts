@@ -1,5 +1,5 @@
 // What a source says of its past: layouts with their migrations, and retired events.
-import { type Declared, type Frozen, type Migration, Retired, shapeOf, Type, type Sent, type Value } from "./types.js";
+import { type Declared, type Frozen, marksOf, type Migration, Retired, shapeOf, Type, type Sent, type Value } from "./types.js";
 
 /** A state or an event whose bytes have changed. */
 export class Layout<D extends Declared> extends Type<Value<D>, Sent<D>> {
@@ -22,7 +22,7 @@ export function layout<const D extends Declared>(number: number, fields: D): Lay
     if (!Number.isInteger(number) || number < 2 || number > 254) {
         throw new RangeError("a layout has a number from 2 to 254: what has never changed has layout 1");
     }
-    return new Layout(fields instanceof Type ? fields.shape : shapeOf(fields), { ...(fields instanceof Type && fields.marks), layout: number });
+    return new Layout(fields instanceof Type ? fields.shape : shapeOf(fields), { ...marksOf(fields), layout: number });
 }
 
 /** In place of the fields of an event that has no rule any more. The cluster rejects it as `retired`. */

@@ -75,7 +75,7 @@ impl Author {
         let wish = match wanted {
             Wanted::Edition(next) => {
                 self.built.take_if(|(built, _)| *built != next);
-                Wish::Module(self.built.get_or_insert_with(|| (next, next.candidate())).1.clone())
+                Wish::Module(self.built.get_or_insert_with(|| (next, next.candidate())).1.clone().into())
             }
             Wanted::BackFrom(version) => Wish::Back(version),
         };
