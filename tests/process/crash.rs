@@ -27,6 +27,7 @@ fn two_shards_on_one_core_survive_kills_at_any_moment() {
     survive("two shards, one core", vec![vec![0, 1]]);
 }
 
+#[cfg(feature = "long")]
 #[test]
 fn two_shards_on_two_cores_with_two_logs_survive_kills_at_any_moment() {
     survive("two shards, two cores", vec![vec![0], vec![1]]);

@@ -68,6 +68,7 @@ fn one_bad_superblock_is_mended_and_two_are_refused() {
 
 /// FormatStartsOver, HalfFormatCounts, FormattedOnce (L7): wherever a format is killed, another one makes a replica of
 /// the directory or says that there is one, and it serves.
+#[cfg(feature = "long")]
 #[test]
 fn l7_a_killed_format_is_done_again_or_done() {
     let mut rng = Rng::announced("kills of format");

@@ -205,6 +205,7 @@ fn g18_a_backup_of_state_beyond_memory_is_restored() {
 }
 
 /// SurplusSegmentDeleted, OrderedRowsSkipTheCache.
+#[cfg(feature = "long")]
 #[test]
 fn g35_g40_a_restored_replica_reads_nothing_for_new_items_and_frees_the_room_of_its_parts() {
     const ITEMS: u64 = 150_000;

@@ -16,7 +16,7 @@ const MARKS = {
     yarn: { "yarn.lock": "", ".yarnrc": `registry "${registry}"` },
 };
 
-for (const [manager, marks] of Object.entries(MARKS)) {
+for (const [manager, marks] of Object.entries(MARKS).slice(0, process.env.ASSIZE_QUICK ? 1 : undefined)) {
     await test(`z15_a_project_in_a_workspace_of_${manager}_builds_with_its_neighbour`, (context) => {
         // No folder above it has packages.
         const top = mkdtempSync(join(tmpdir(), "assize-"));

@@ -66,6 +66,7 @@ fn a8_both_applications_widen_no_record_of_the_bundled_domains() {
     assert!(domains.state_bytes_max() <= 104, "{} bytes need a third cache line", domains.state_bytes_max());
 }
 
+#[cfg(feature = "long")]
 #[test]
 fn a4_tpcc_stays_consistent_past_a_killed_leader_a_take_over_and_a_restore() {
     let (mut cluster, mut company, mut sent) = (cluster("all"), Company::new(2, 2, 1), (0, Money::ZERO));

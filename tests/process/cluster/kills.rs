@@ -33,6 +33,7 @@ fn the_leader_dies_and_comes_back() {
     });
 }
 
+#[cfg(feature = "long")]
 #[test]
 fn a_follower_dies_and_comes_back() {
     survive("kill a follower", |running, load, rng| {
@@ -59,6 +60,7 @@ fn two_die_then_all_at_once() {
     });
 }
 
+#[cfg(feature = "long")]
 #[test]
 fn some_die_again_while_they_recover() {
     survive("kill in recovery", |running, load, rng| {

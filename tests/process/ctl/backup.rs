@@ -21,6 +21,7 @@ use crate::site::{Settings, Site, assizectl, text};
 /// MarkRemembered, BackupOfOneMoment, BackupBeginsWithWhatIsThere, TakerInterrupted, RestoredElsewhere: under full
 /// load, with a kill -9 and an interruption of the one that takes it, a backup comes to what the cluster had at its
 /// slot; and restored, it is a cluster that has forgotten nothing that was answered through that slot.
+#[cfg(feature = "long")]
 #[test]
 fn a_backup_taken_under_load_is_restored_to_what_the_cluster_had() {
     let mut rng = Rng::announced("backup");

@@ -173,6 +173,7 @@ fn o5_a_name_comes_back_as_it_was_written() {
 }
 
 /// OrderWithinARequest
+#[cfg(feature = "long")]
 #[test]
 fn n15_a_long_file_keeps_its_order_when_the_leader_is_killed() {
     let cluster = Cluster::for_events(0);

@@ -140,6 +140,7 @@ fn i10_failed_events_and_their_causes_outlast_a_restore_on_other_shards() {
     engine.stop();
 }
 
+#[cfg(feature = "long")]
 #[test]
 fn i11_a_shard_keeps_its_oldest_failed_events_and_says_that_it_is_full() {
     let site = Site::new(Settings { cores: vec![vec![0]], ..Settings::small() });
