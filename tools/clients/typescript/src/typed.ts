@@ -2,7 +2,7 @@
 
 import type { Answer, DomainEvent, Value } from "./types.js";
 
-/** An event that knows the type of its response. If that is the event's own, it is `Applied` unless the event is rejected. */
+/** An event that knows the type of its response. It is `Applied` unless the event is rejected. */
 export interface TypedEvent<Response, Applied = Response> extends DomainEvent {
     readonly read: (json: Value) => Response;
     /** It is never set, and only carries the type. */
@@ -11,7 +11,9 @@ export interface TypedEvent<Response, Applied = Response> extends DomainEvent {
 
 /** After `if (answer.applied)`, the response has the event's own type. */
 export type AnswerOf<Event> = Answer<ResponseOf<Event>> &
-    (Event extends TypedEvent<unknown, infer Applied> ? { readonly applied: true; readonly response: Applied } | { readonly applied: false } : unknown);
+    (Event extends TypedEvent<unknown, infer Applied>
+        ? { readonly applied: true; readonly response: Applied } | { readonly applied: false }
+        : unknown);
 
 /** The type of the response to an event, or to any event of a transaction. */
 export type ResponseOf<Event> = Event extends { readonly all: readonly (infer Each)[] }
