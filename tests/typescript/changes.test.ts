@@ -9,7 +9,9 @@ import { Dev, freePort, hunks, pageAt, pattern, save } from "./pages.js";
 const PROJECT = "../changes/bank";
 const port = await freePort(22950);
 
-await test("z47_the_manual_takes_the_bank_through_each_kind_of_change", async ({ signal }) => {
+const skip = process.env.ASSIZE_QUICK ? "NOT RUN: it is one of the long tests" : false;
+
+await test("z47_the_manual_takes_the_bank_through_each_kind_of_change", { skip }, async ({ signal }) => {
     const { blocks, shell } = pageAt("coding/changes.md", port, PROJECT);
     mkdirSync("../changes");
     // Nobody saves the rules of this project, so it only gives the page its replica.
